@@ -183,7 +183,8 @@ onRealHosts(...needs(["btrfs", "restic", "rclone", "rsync", "git"], "pools", { t
       expect(await there.count()).toBeGreaterThan(count);
       await shop.untilPooled();
       expect(await there.links()).toBe(2);
-      await shop.skep("volume move /srv/moved/files h1");
+      await shop.skep("node update --availability drain --move-directories h2");
+      await shop.until("the task is back", () => shop.containerId());
       await shop.untilPooled();
       expect([await shop.links(), (await shop.count()) > count]).toEqual([2, true]);
       await shop.skep("volume prune --force");
