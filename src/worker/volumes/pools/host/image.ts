@@ -57,15 +57,9 @@ export async function growImage(directory: string, sizeBytes: number): Promise<v
   await shell(directory, script, String(sizeBytes));
 }
 
-/** The loop device detaches itself with the last mount. It would refuse the discards of its next user too. */
+/** The loop device detaches itself with the last mount. */
 export async function removeImage(directory: string): Promise<void> {
-  const script = `if mountpoint -q mnt; then
-      queue=/sys/block/$(basename "$(findmnt --noheadings --nofsroot --output SOURCE --mountpoint "$PWD/mnt")")/queue
-      cat "$queue/discard_max_hw_bytes" >"$queue/discard_max_bytes" || :
-      umount mnt
-    fi
-    [ ! -d mnt ] || rmdir mnt; rm -f pool.img mount.sh`;
-  await shell(directory, script);
+  await shell(directory, "! mountpoint -q mnt || umount mnt; [ ! -d mnt ] || rmdir mnt; rm -f pool.img mount.sh");
 }
 
 /** Has systemd mount the pool before the engine starts. Without systemd, the daemon mounts it. */
