@@ -152,6 +152,7 @@ onRealHosts(...needs(["btrfs", "restic", "rclone", "rsync", "git"], "pools", { t
         expect(await shop.skep("backup snapshots release")).toMatch(/local +h1 +1 +release_rows/);
 
         const output = await shop.skep("stack rollback --data --yes release");
+        expect(output).toContain("Stack release converged");
         expect([await read(), await shop.links(), (await shop.count()) > before]).toEqual(["7\n7", 2, true]);
         await shop.skep(`${/run: skep (.*)/.exec(output)?.[1]} --yes`);
         expect(await read()).toBe("0\n0");

@@ -52,6 +52,16 @@ test.each(["stack deploy --resolve-image=never shop", "compose up --wait"])(
   },
 );
 
+test("a rollback that changes only data ends when the stack runs again", async () => {
+  const shop = await startShop();
+  await shop.ok(shop.withFile("compose up -y --wait", { migration: "sleep 1" }));
+  await shop.ok(shop.withFile("compose up --wait", { migration: "sleep 2" }));
+  const { out } = await shop.ok("stack rollback --data --yes shop");
+  expect([running(shop), out]).toEqual([[1, 1, 1], expect.stringContaining("Stack shop converged")]);
+  const undone = await shop.ok(`${/run: skep (.*)/.exec(out)?.[1]} --yes`);
+  expect([running(shop), undone.out]).toEqual([[1, 1, 1], expect.stringContaining("Stack shop converged")]);
+});
+
 test("neither release runs on the data of the other", async () => {
   const shop = await ruined();
   const rollback = shop.ok("stack rollback --data -y -d shop");
