@@ -24,7 +24,7 @@ export interface Rule extends DeclaredRule {
 export interface Rules {
   readonly serviceId: string;
   readonly list: readonly Rule[];
-  /** True: the service's data ties it to a node. It then avoids only the tasks of others, and not the nodes of their data. */
+  /** True: the service's data ties it to a node. It then avoids the tasks of others, but not their data. */
   readonly hasHome: boolean;
 }
 
@@ -92,7 +92,7 @@ export class Affinity {
     return begun.length === 0 || begun.some((each) => each.has(domainOf(node)));
   }
 
-  /** The node with a service's data, its *home*, counts as a task. Otherwise another task could take the place of a database that restarts. */
+  /** The node with a service's data counts as a task, or another task could take the place of a restarting database. */
   #countAvoided({ serviceId, topology }: Rule, node: Node): number {
     if (serviceId === this.rules.serviceId) return this.#countOwn(topology, node);
     const { all, homes, domainOf } = this.#census.tally(serviceId, topology);

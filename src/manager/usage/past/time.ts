@@ -1,5 +1,5 @@
-// Gives the history its timestamps. They follow the median of the nodes' clocks, so that a leader with a wrong clock does
-// no damage. For example, with three nodes:
+// Gives the history its timestamps. They follow the median of the nodes' clocks, so that a leader with a wrong clock
+// does no damage. For example, with three nodes:
 //
 // 1. The leader's clock jumps two hours ahead. The time goes on from the monotonic clock, and the jump is a *candidate*.
 // 2. Heartbeats show that the two others are two hours behind the leader. The candidate is dropped.
