@@ -94,12 +94,13 @@ export function validateLeftData(
       .map((use): HeldData => ({ service: nameOf(spec), id: use.id, target: use.mount.target, writer: { spec, use } })),
   );
   // A pre_start step has the mounts of its service.
-  const isStep = ({ id, writer }: HeldData) =>
-    writer && isJob(writer.spec) && held.some((each) => each.id === id && each.writer && !isJob(each.writer.spec));
+  const ofServices = new Set(held.flatMap(({ id, writer }) => (writer && !isJob(writer.spec) ? id : [])));
+  const isStep = ({ id, writer }: HeldData) => writer && isJob(writer.spec) && ofServices.has(id);
+  const successorsOf = successorsIn(change);
   const known = new Set([...held, ...removed].map(({ service, id }) => `${service} ${id}`));
   const had = (service: string, id: string) => known.has(`${service} ${id}`);
   return [...held.filter((data) => !isStep(data)), ...removed].flatMap((data) => {
-    const successors = successorsOf(change, data);
+    const successors = successorsOf(data);
     const mounts = (spec: ServiceSpec) => dataUsesOf(spec).some(({ id }) => id === data.id);
     if (successors.some(mounts)) return validateTarget(data, successors, facts) ?? [];
     // A service that returns to its own data does not succeed another removed service.
@@ -149,11 +150,15 @@ function validateTarget(
   return { service, text };
 }
 
-/** The service of the same name, or else the new services. */
-function successorsOf({ before, after }: DataChange, { service, writer }: HeldData): readonly ServiceSpec[] {
-  const added = after.filter((spec) => !before.some((old) => nameOf(old) === nameOf(spec)));
-  const same = after.find((spec) => nameOf(spec) === service);
-  return same === undefined ? added : writer || added.includes(same) ? [same] : [];
+/** Finds the service of the same name, or else the new services. */
+function successorsIn({ before, after }: DataChange): (data: HeldData) => readonly ServiceSpec[] {
+  const earlier = new Set(before.map(nameOf));
+  const added = after.filter((spec) => !earlier.has(nameOf(spec)));
+  const byName = Map.groupBy(after, nameOf);
+  return ({ service, writer }) => {
+    const [same] = byName.get(service) ?? [];
+    return same === undefined ? added : writer || !earlier.has(service) ? [same] : [];
+  };
 }
 
 interface Swap {
