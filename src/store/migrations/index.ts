@@ -2,12 +2,12 @@
  * Turns what earlier releases stored into today's shape, so that no loop knows an old one.
  *
  * rows.ts migrates single rows wherever they are decoded. `migrate` makes the changes that span rows. Invariants:
- * M3  It runs before a leader's loops, and before a restore changes anything. Only they raise the level to the newest, so
- *     data at that level needs no pass.
- * M4  A migration derives its remaining writes from the rows alone, and any prefix of them is a valid state. So after a
- *     crash, the next leader simply runs it again.
- * M5  It writes only fields of `oldestRunningLevel`, and neither tasks nor revisions. So the release before reads the
- *     result, and no task restarts.
+ * MG3  It runs before a leader's loops, and before a restore changes anything. Only they raise the level to the newest, so
+ *      data at that level needs no pass.
+ * MG4  A migration derives its remaining writes from the rows alone, and any prefix of them is a valid state. So after a
+ *      crash, the next leader simply runs it again.
+ * MG5  It writes only fields of `oldestRunningLevel`, and neither tasks nor revisions. So the release before reads the
+ *      result, and no task restarts.
  *
  * For example, with 700 services that a deployer changed under 0.3:
  *

@@ -1,8 +1,8 @@
 // The migrations of single rows. They run wherever a row is decoded: the log, snapshots and backups. Pure.
 //
-// M1. A migration recognises an old row by its shape, and returns any other row as it is. So it writes nothing, has no
+// MG1. A migration recognises an old row by its shape, and returns any other row as it is. So it writes nothing, has no
 //     progress to lose, and gives every manager the same row.
-// M2. While a manager of the release before is in the swarm, rows are encoded in that release's shape.
+// MG2. While a manager of the release before is in the swarm, rows are encoded in that release's shape.
 //
 // For example, with a leader of 0.11 and a follower of 0.10:
 //
