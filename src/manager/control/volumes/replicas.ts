@@ -62,10 +62,11 @@ export function withSharedVolumes(view: View, asked: ServiceSpec, before?: Servi
 
 /** Refuses the replicas that the change would leave without the data of the others. */
 export function emptyCopies(view: View, { cause, before, after, staying }: DataChange): readonly ChangeFinding[] {
+  const earlierByName = Map.groupBy(before, nameOf);
   return after
     .filter((asked) => !hasDerivedReplicas(asked))
     .flatMap((asked) => {
-      const earlier = before.find((each) => nameOf(each) === nameOf(asked));
+      const [earlier] = earlierByName.get(nameOf(asked)) ?? [];
       // The rollback of a service returns to a stored spec as it is.
       const spec = cause === "return" ? asked : withSharedVolumes(view, withPin(asked, earlier), earlier);
       const own = findingsOf(view, spec, earlier);

@@ -262,32 +262,30 @@ function firstUses(view: View, spec: ServiceSpec, before: ServiceSpec | undefine
 
 /** Only a stored spec tells whether tasks are replaced. So an update has those findings from its own transaction. */
 function unnamedLeft(view: View, { cause, before, after, staying }: DataChange): readonly ChangeFinding[] {
+  const remaining = Map.groupBy([...after, ...staying], nameOf);
+  const namesBefore = new Set(before.map(nameOf));
+  const added = after.filter((each) => !isJob(each) && !namesBefore.has(nameOf(each)));
   return before.flatMap((spec) => {
-    const next = [...after, ...staying].find((each) => nameOf(each) === nameOf(spec));
+    const [next] = remaining.get(nameOf(spec)) ?? [];
     if (next) return cause === "rollback" || cause === "return" ? unnamedLosses(view, spec, next) : [];
-    const isNew = (each: ServiceSpec) => !isJob(each) && !before.some((old) => nameOf(old) === nameOf(each));
-    return unnamedLosses(
-      view,
-      spec,
-      undefined,
-      after.find((each) => isNew(each) && takesOver(spec, each, "")),
-    );
+    const successor = added.find((each) => takesOver(spec, each, ""));
+    return unnamedLosses(view, spec, undefined, successor);
   });
 }
 
 /** A rollback gives the written data to an earlier program. */
 function olderImages({ before, after }: DataChange, facts: NodeFacts): readonly DataFinding[] {
-  const namesBefore = new Set(before.map(nameOf));
+  const byName = Map.groupBy(before, nameOf);
   const namesAfter = new Set(after.map(nameOf));
+  const removed = before.filter((each) => !namesAfter.has(nameOf(each)));
   return after.flatMap((spec) =>
-    before.flatMap((newer) => {
-      // The same service, or one that the rollback removes and one that it brings back, as after a rename.
-      const isPair =
-        nameOf(newer) === nameOf(spec) || !(namesBefore.has(nameOf(spec)) || namesAfter.has(nameOf(newer)));
-      const isOlder = isPair && newer.task?.container?.image !== spec.task?.container?.image;
+    // A service that the rollback brings back may follow one that it removes, as after a rename.
+    (byName.get(nameOf(spec)) ?? removed).flatMap((newer) => {
+      const isOlder = newer.task?.container?.image !== spec.task?.container?.image;
       const data = isOlder ? sharedSingleWriterData(newer, spec, facts) : undefined;
+      if (data === undefined) return [];
       const text = `${nameOf(spec)} reverts to its earlier image, which must be able to read what the newer image wrote to ${data}`;
-      return data === undefined ? [] : { service: nameOf(spec), formerService: nameOf(newer), data, text };
+      return { service: nameOf(spec), formerService: nameOf(newer), data, text };
     }),
   );
 }
