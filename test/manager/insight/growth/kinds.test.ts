@@ -3,9 +3,11 @@
 
 import { readdirSync } from "node:fs";
 import { expect, test, vi } from "vitest";
+import { MountType, ServiceSpec } from "../../../../src/gen/skep/v1/specs.ts";
 import { problemKinds } from "../../../../src/manager/insight/index.ts";
 import type { ProblemKind, SwarmFacts } from "../../../../src/manager/insight/problems/kind.ts";
 import { scan } from "../../../../src/manager/insight/problems/scan.ts";
+import { validateLeftData } from "../../../../src/model/index.ts";
 import { Turns } from "../../../../src/store/index.ts";
 import { type Row, rows } from "../../../cli/problems/rows.ts";
 import { countReads } from "../../../support/reads.ts";
@@ -68,4 +70,21 @@ test("a scan of a large swarm yields, is shared by its readers, and sees one sta
   expect(await waiting()).toEqual(names);
   expect(store.table("service").size).toBe(0);
   expect(await waiting()).toEqual([]);
+});
+
+// The rows are read once, so their count does not show a loop over the specs in memory.
+test("the check of a changed project's data looks at ten times the services ten times as often", () => {
+  const looksAt = (count: number): number => {
+    let looks = 0;
+    const specs = Array.from({ length: count }, (_, at) => {
+      const mounts = [{ type: MountType.VOLUME, source: `data${at}`, target: "/d" }];
+      const spec = ServiceSpec.fromPartial({ annotations: { name: `s${at}` }, task: { container: { mounts } } });
+      return new Proxy(spec, { get: (target, key) => (looks++, Reflect.get(target, key)) });
+    });
+    expect(validateLeftData({ cause: "deploy", before: specs, after: specs, staying: [] }, [], {} as never)).toEqual(
+      [],
+    );
+    return looks;
+  };
+  expect(looksAt(100)).toBeLessThanOrEqual(10 * looksAt(10));
 });
