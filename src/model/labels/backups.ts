@@ -22,8 +22,8 @@ export const backupSchedule = defineLabel<CronPattern | "off">({
   grant: "none",
   values: scheduleValues,
   placeholder: "string",
-  default: `that of the swarm, or ${backupDefaults.schedule}`,
-  help: 'Backup schedule of the service\'s volumes, in UTC ("off", or a cron pattern)',
+  default: backupDefaults.schedule,
+  help: 'Backup schedule of the service\'s volumes, in UTC ("off", or a cron pattern); overrides that of the swarm',
   parse(text) {
     const pattern = text === "off" ? undefined : patternOf(text);
     return typeof pattern === "string" ? undefined : (pattern ?? "off");

@@ -32,7 +32,7 @@ function waysToName(name, detail) {
   if (name.endsWith("Spec")) return [[`Spec.${detail}`.split(".").slice(-2).join(".")]];
   const field = /^(?:answer|body)?([\w.*[\]]*):\w+$/.exec(detail)?.[1].match(/\w+/g);
   if (field) return [[subject, field[0]], ...(field.length > 1 ? [[field.slice(-2).join(".")]] : [])];
-  return [[subject, detail.replace(/^(alias|column \d+|default|label|query|status) | VALUE$|=--.*/, "")]];
+  return [[subject, detail.replace(/^(alias|column \d+|default|label|permission|query|status) | VALUE$|=--.*/, "")]];
 }
 
 /** A path may have its prefix. */
