@@ -14,7 +14,6 @@ import {
   isTerminal,
   isWanted,
   newTask,
-  replacedIdOf,
   roleOf,
   serviceRestartPolicy,
   stateOf,
@@ -64,7 +63,7 @@ export function newSlotTask(
     desired: isDelayed ? TaskState.READY : targetState(context),
     ...(restart ? { restart } : {}),
   });
-  const old = others.find(({ id }) => id === replacedIdOf(plain));
+  const old = others.find(({ id }) => id === restart?.replaces);
   const task = {
     ...plain,
     ...(old && { drainedFrom: openDrainsOf(context, old) }),
