@@ -252,7 +252,10 @@ test(`after ${count} previews with passwords, the store has only the rows of pro
     // Freed addresses rest for a while.
     await cluster.advance(2 * minuteMs);
     const tables = tableNames.filter((table) => !["audit", "journalEvent", "tombstone", "request"].includes(table));
-    return tables.flatMap((table) => [...cluster.store.table(table).all()].map(({ id }) => `${table} ${id}`));
+    // The note of a removed service's nodes goes with its tombstone.
+    const notes = new Set([...cluster.store.table("tombstone").all()].map(({ id }) => `journalMark ran/${id}`));
+    const all = tables.flatMap((table) => [...cluster.store.table(table).all()].map(({ id }) => `${table} ${id}`));
+    return all.filter((row) => !notes.has(row));
   };
   const before = await rows();
   for (let at = 0; at < count; at++) {
