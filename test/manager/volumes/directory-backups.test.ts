@@ -27,7 +27,10 @@ async function converted() {
 
 test.each(["/my app/data", "shop_data"])("after a conversion, the restore of %s names --into", async (volume) => {
   const { signal } = new AbortController();
-  const archives = { follow: (work: (reporter: object) => unknown) => work({ signal }), untilPointsSaved: async () => {} };
+  const archives = {
+    follow: (work: (reporter: object) => unknown) => work({ signal }),
+    untilPointsSaved: async () => {},
+  };
   const modules = { ...(await converted()), archives, restic: { snapshots: async () => [] } };
   const plan = new Recovery(modules as unknown as RecoveryModules).plan({ volume }, signal);
   await expect(plan).rejects.toThrow(`'skep backup restore "/my app/data" --into shop_data'`);
