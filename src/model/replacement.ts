@@ -78,7 +78,8 @@ export function replacementOf(task: Task): Replacement | undefined {
 
 /** The id of the task whose place this task takes. Empty for the first task of a slot. */
 export function replacedIdOf(task: Task | undefined): string {
-  return task?.replacement?.of ?? "";
+  // A task that is being built has its restart record first.
+  return task?.replacement?.of ?? task?.restart?.replaces ?? "";
 }
 
 /** The node for which a rebalance made the task. */

@@ -14,6 +14,7 @@ import {
   isTerminal,
   isWanted,
   newTask,
+  replacedIdOf,
   roleOf,
   serviceRestartPolicy,
   stateOf,
@@ -63,7 +64,7 @@ export function newSlotTask(
     desired: isDelayed ? TaskState.READY : targetState(context),
     ...(restart ? { restart } : {}),
   });
-  const old = others.find(({ id }) => id === restart?.replaces);
+  const old = others.find(({ id }) => id === replacedIdOf(plain));
   const task = {
     ...plain,
     ...(old && { drainedFrom: openDrainsOf(context, old) }),
