@@ -19,7 +19,7 @@ export const problemRoutes: readonly Route[] = [
   }),
 ];
 
-/** For a response that must come without a leader too. Undefined: no leader gave a list, or this node is no manager. */
+/** Also works without a leader. Undefined: no leader has sent a list, or this node is not a manager. */
 export async function problemsFromLeader(call: Call): Promise<ProblemList | undefined> {
   const control = call.shared.modules.node.control();
   return control ? problemsFor({ ...call, control }, {}) : readFromLeader(call, path, leaderAnswerMs);

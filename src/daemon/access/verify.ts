@@ -14,7 +14,7 @@ export interface Claim {
   readonly keyHash: string;
 }
 
-/** Undefined: there is no certificate, or the CA did not sign it for a client. Only the row decides on expiry. */
+/** Undefined: there is no certificate, or the CA did not sign it for a client. Expiry is read from the store. */
 export function readClaim({ raw, subject }: Partial<PeerCertificate>, view: View): Claim | undefined {
   const authority = view.cluster?.accessCa;
   const id = subject?.OU;

@@ -360,7 +360,7 @@ export class ManagerRuntime {
     };
   }
 
-  /** Asks managers that may know the leader, one after the other, until one answers. A refusal is a response. */
+  /** Asks managers that may know the leader, one after the other, until one answers. An error response counts too. */
   async #callManagersInOrder<T>(
     call: (addr: string, signal: AbortSignal) => Promise<T>,
     signal: AbortSignal,

@@ -173,7 +173,7 @@ export interface BackupSnapshot extends SnapshotFacts {
   readonly id: string;
   /** The length of its files. */
   readonly bytes: number;
-  /** Present: it is no backup, but a restore point in a pool on this node. It has no length and no generation. */
+  /** Set for a restore point in a pool on this node. Unlike a backup, it has no size and no generation. */
   readonly poolNodeId?: string;
 }
 

@@ -3,7 +3,7 @@
 import type { Node } from "../../gen/skep/v1/objects.ts";
 
 /**
- * The clock skew that is reported as a problem. A smaller difference is no fault. A skewed clock counts as right again
+ * The clock skew that is reported as a problem. A smaller one is tolerated. A skewed clock counts as right again
  * below half of this.
  */
 export const clockSkewMinMs = 30_000;

@@ -85,7 +85,7 @@ export function treeNeedOf(view: View, tree: Tree, { answers, last, fits }: Tree
     answers.get(nodeId)?.isEmpty === false && !homes.some((row) => hasBeenOn(row, nodeId));
   // Another node would hide the files that the slot has seen so far.
   if (last && hasOwnFiles(last.nodeId)) return undefined;
-  // A path that all nodes have, such as /var/log, is each host's own. A task that mounts it or a parent is no guide.
+  // A path that all nodes have, such as /var/log, is each host's own. Tasks that mount it or a parent are ignored.
   const isEverywhere = copies.every((copy) => copy !== undefined);
   const neighbours = tree.neighbours.filter(
     ({ task, mount }) => !(isEverywhere && isWithin(path, mount.id)) && fits(task.nodeId),

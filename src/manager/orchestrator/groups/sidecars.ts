@@ -3,7 +3,7 @@
 // For example, `proxy` is a sidecar of `app`, and slot 1 has the tasks A and P:
 //
 // 1. A start-first update of `app` creates B. Once B has a node, the slot of `proxy` gets a second task, Q, for it.
-// 2. The slot now has two pods. `supervise` sees each one separately, so Q does not count as a rival of P.
+// 2. The slot now has two pods. `supervise` sees each one separately, so Q does not count as a duplicate of P.
 // 3. A is told to stop. P has no live owner any more, and is stopped too.
 
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.ts";

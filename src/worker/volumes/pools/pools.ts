@@ -32,7 +32,7 @@ export interface Pools {
   obstacleOf(path: string): Promise<string>;
   /** Mounts the member's pool, and restores its symlink. Throws unless a container may start on it. */
   repair(id: string): Promise<void>;
-  /** Undefined: it is no member. */
+  /** Undefined: the data is not in a pool. */
   status(id: string, listsPoints: boolean): Promise<PoolStatus | undefined>;
 
   /** Copies the files while containers may write them. False: they take more than `bytesMax`, and were not copied. */

@@ -249,7 +249,7 @@ export class Pool {
       const allBytes = Math.max(0, space.usedBytes - before);
       const addedBytes = Math.max(0, allBytes - this.#reservedBytes);
       this.#reservedBytes -= allBytes - addedBytes;
-      // One large write is no trend.
+      // The smaller of two samples, so that a single large write does not grow the pool.
       const comingBytes = Math.min(addedBytes, lastAddedBytes) * pollsAhead;
       before = space.usedBytes;
       lastAddedBytes = addedBytes;
