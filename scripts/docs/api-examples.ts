@@ -4,7 +4,8 @@
 import { readFileSync } from "node:fs";
 
 export interface ExampleRequest {
-  readonly title: string;
+  /** The page shows the examples that have a title. openapi.json has all of them. */
+  readonly title?: string;
   /** The route's key in operations.ts. */
   readonly route: string;
   readonly url: string;
@@ -20,17 +21,16 @@ export const responsesPath = "scripts/docs/api-responses.jsonl";
 
 export const exampleRequests: readonly ExampleRequest[] = [
   { title: "list the current problems", route: "GET /problems", url: "/problems" },
-  { title: "check whether a service has converged", route: "GET /convergence", url: "/convergence?service=shop_web" },
-  { title: "find out why a task is pending", route: "GET /services/{id}/explain", url: "/services/trainer/explain" },
+  { route: "GET /convergence", url: "/convergence?service=shop_web" },
+  { route: "GET /services/{id}/explain", url: "/services/trainer/explain" },
   {
-    title: "plan a new service",
     route: "POST /services/plan",
     url: "/services/plan",
     body: { Spec: { Name: "cache", TaskTemplate: { ContainerSpec: { Image: "memcached:1.6" } } } },
   },
-  { title: "list the sites", route: "GET /sites", url: "/sites" },
-  { title: "find the node that holds a volume", route: "GET /volumes/{id}", url: "/volumes/shop_data" },
-  { title: "list the releases of a stack", route: "GET /stacks/{id}/history", url: "/stacks/shop/history" },
+  { route: "GET /sites", url: "/sites" },
+  { route: "GET /volumes/{id}", url: "/volumes/shop_data" },
+  { route: "GET /stacks/{id}/history", url: "/stacks/shop/history" },
   {
     title: "roll a stack back",
     route: "POST /stacks/{id}/rollback",
@@ -38,12 +38,11 @@ export const exampleRequests: readonly ExampleRequest[] = [
     body: { To: 1, Message: "Checkout is broken" },
   },
   {
-    title: "rotate a secret",
     route: "POST /secrets/{id}/rotate",
     url: "/secrets/token/rotate",
     body: { Data: Buffer.from("new-token").toString("base64") },
   },
-  { title: "run a scheduled job now", route: "POST /jobs/{id}/run", url: "/jobs/report/run" },
+  { route: "POST /jobs/{id}/run", url: "/jobs/report/run" },
 ];
 
 export function readExamples(): readonly Example[] {

@@ -47,13 +47,13 @@ const resources: Readonly<Record<string, readonly string[]>> = {
 const handlers = { leader: "the leader", here: "the receiving node", engine: "the node's engine" };
 
 export function apiPage({ operations }: Operations): string {
-  const examples = readExamples();
+  const examples = readExamples().filter(({ title }) => title !== undefined);
   const titles = Object.keys(resources);
   return page(
     "API",
     introduction,
     `The paths in the tables are relative to ${code(apiPrefix)}. [openapi.json](openapi.json) explains the parameters ` +
-      "and fields of all requests and responses. [Access](../guides/access.md) explains the roles, and how to connect from another host. " +
+      "and fields of all requests and responses, and has more examples. [Access](../guides/access.md) explains the roles, and how to connect from another host. " +
       "The leader handles a request, unless its description says otherwise. The last column has the line that the " +
       "daemon logs for a successful change, and the action that `skep audit` shows.",
     "## Streaming responses",

@@ -5,26 +5,23 @@ import { nouns, topVerbs } from "../../src/cli/commands/index.ts";
 import type { FlagTable } from "../../src/cli/flags/flag.ts";
 import { globalFlags } from "../../src/cli/run.ts";
 import { daemonCommand } from "../../src/daemon/flags.ts";
-import { FlagTables, flagsTable } from "./flag-tables.ts";
+import { FlagTables, flagsBlock } from "./flag-tables.ts";
 import { code, compareText, page, table } from "./markdown.ts";
 
 export function commandsPage(): string {
   const all = [...nouns, ...topVerbs].sort(byName);
-  const link = ({ name }: Noun | Verb): string => `[\`skep ${name}\`](#skep-${name})`;
+  const link = ({ name }: Noun | Verb): string => `[\`${name}\`](#skep-${name})`;
   const tables = new FlagTables(new Map(all.flatMap(flagsByCommand)));
   return page(
     "Commands",
     "`skep COMMAND --help` prints the same texts, with examples. A *duration* needs a unit, as in `30s` or `1h30m`. " +
       "A *time* is a timestamp such as `2026-01-02T13:23:37Z`, or a duration before now. See also the [differences from Docker Swarm](docker-swarm.md).",
-    table(
-      ["command", "purpose"],
-      all.map((each) => [link(each), summary(each.about)]),
-    ),
+    all.map(link).join(", "),
     "## Global flags",
-    flagsTable(globalFlags),
+    flagsBlock(globalFlags),
     "## Common flags",
     "These have the same meaning in each command that lists them.",
-    tables.commonTable(),
+    tables.commonBlock(),
     "## Output formats",
     table(
       ["`--format`", "prints"],
@@ -63,9 +60,9 @@ function flagsByCommand(command: Noun | Verb): readonly (readonly [string, FlagT
   return [[name, command.flags ?? {}], ...verbs.map((verb) => [`${name} ${verb.name}`, verb.flags] as const)];
 }
 
-function nounBlocks({ name, details, verbs }: Noun, tables: FlagTables): readonly string[] {
+function nounBlocks({ name, about, details, verbs }: Noun, tables: FlagTables): readonly string[] {
   const blocks = verbs.toSorted(byName).flatMap((verb) => verbBlocks("###", `skep ${name}`, verb, tables));
-  return [`## skep ${name}`, detailsText(details), ...tables.of(`skep ${name}`), ...blocks];
+  return [`## skep ${name}`, summary(about), detailsText(details), ...tables.of(`skep ${name}`), ...blocks];
 }
 
 function verbBlocks(level: string, parent: string, verb: Verb, tables: FlagTables): readonly string[] {

@@ -12,6 +12,17 @@ interface Key {
 
 const servicePrefix = "services.NAME.";
 
+/** Keys of a service that take the same keys as another. The page lists those once. */
+const twins: Readonly<Record<string, string>> = {
+  "deploy.rollback_config": "deploy.update_config",
+  label_file: "env_file",
+  "pre_start[].configs": "configs",
+  "pre_start[].env_file": "env_file",
+  "pre_start[].secrets": "secrets",
+  "pre_start[].volumes": "volumes",
+  pre_stop: "post_start",
+};
+
 /** The schema words its values for an error message. The page explains the frequent ones once, and then names them. */
 const shortValues: readonly (readonly [RegExp, string])[] = [
   [/a mapping, or a list of NAME=value/, "pairs"],
@@ -27,7 +38,7 @@ const shortValues: readonly (readonly [RegExp, string])[] = [
 
 export function composePage(): string {
   const keys = keysBelow("", project);
-  const applied = keys.filter(({ ignored }) => ignored === undefined);
+  const applied = foldTwins(keys.filter(({ ignored }) => ignored === undefined));
   const ignored = Map.groupBy(
     keys.filter((key) => key.ignored !== undefined),
     (key) => key.ignored || "not needed in a swarm, and ignored without a warning",
@@ -50,6 +61,28 @@ export function composePage(): string {
       [...ignored].map(([instead, same]) => [[...new Set(same.map(nameOf))].join(", "), instead]),
     ),
   );
+}
+
+/** Replaces the keys below each twin with the name of its original. */
+function foldTwins(keys: readonly Key[]): readonly Key[] {
+  return Object.entries(twins).reduce((rest, [twin, original]) => {
+    const path = servicePrefix + twin;
+    if (outlineOf(path, keys) !== outlineOf(servicePrefix + original, keys))
+      throw new Error(`${twin} differs from ${original}`);
+    return rest
+      .filter((key) => !isBelow(key, path))
+      .map((key) => (key.path === path ? { ...key, values: `like ${code(original)}` } : key));
+  }, keys);
+}
+
+/** The values of a key and of those below it, without its own name. */
+function outlineOf(path: string, keys: readonly Key[]): string {
+  const own = keys.filter((key) => key.path === path || isBelow(key, path));
+  return own.map((key) => `${key.path.slice(path.length)} ${key.values}`).join("\n");
+}
+
+function isBelow({ path }: Key, parent: string): boolean {
+  return path.startsWith(`${parent}.`) || path.startsWith(`${parent}[]`);
 }
 
 /** Neighbours with the same parent and the same values share a row. */

@@ -3,7 +3,7 @@
 import type { Flag, FlagTable } from "../../src/cli/flags/flag.ts";
 import { labelFlags } from "../../src/cli/flags/labels.ts";
 import { inspectFormat, listFormat } from "../../src/cli/flags/shared.ts";
-import { code, compareText, table } from "./markdown.ts";
+import { code, compareText, list } from "./markdown.ts";
 
 /** One flag of one command. */
 interface Use {
@@ -53,16 +53,16 @@ export class FlagTables {
       ...(all.some(({ isLabel }) => isLabel) ? ["a flag for each [label](labels.md)"] : []),
     ];
     return [
-      tableOf(all.filter((use) => !use.isLabel && !elsewhere.has(use))),
+      describe(all.filter((use) => !use.isLabel && !elsewhere.has(use))),
       links.length > 0 ? `It also takes ${listOf(links)}.` : "",
       enumerate("[Common flags](#common-flags)", common),
       enumerate("Ignored for compatibility", ignored),
     ];
   }
 
-  commonTable(): string {
+  commonBlock(): string {
     const distinct = new Map(this.#common.map((use) => [use.name, { ...use, spelling: `--${use.name}` }]));
-    return tableOf([...distinct.values()].sort((a, b) => compareText(a.name, b.name)));
+    return describe([...distinct.values()].sort((a, b) => compareText(a.name, b.name)));
   }
 
   setBlocks(): readonly string[] {
@@ -71,15 +71,15 @@ export class FlagTables {
       const edits = distinct.filter(isPlainEdit);
       return [
         `### Flags of ${title}`,
-        tableOf(distinct.filter((use) => !edits.includes(use))),
+        describe(distinct.filter((use) => !edits.includes(use))),
         enumerate("These add, update or remove an entry of the `service create` flag with that name", edits),
       ];
     });
   }
 }
 
-export function flagsTable(flags: FlagTable): string {
-  return tableOf(usesOf("skep", flags));
+export function flagsBlock(flags: FlagTable): string {
+  return describe(usesOf("skep", flags));
 }
 
 function usesOf(command: string, flags: FlagTable): readonly Use[] {
@@ -141,12 +141,13 @@ function sameFlags(uses: readonly Use[]): readonly (readonly Use[])[] {
   return [...Map.groupBy(uses, ({ name, type, meaning }) => [name, type, meaning].join()).values()];
 }
 
-function tableOf(uses: readonly Use[]): string {
-  const rows = uses.map(({ spelling, type, meaning, defaultValue }) => [
-    code(`${spelling} ${type}`.trim()),
-    defaultValue === undefined ? meaning : `${meaning} (default ${defaultValue})`,
-  ]);
-  return rows.length === 0 ? "" : table(["flag", "meaning"], rows);
+/** A list, because most commands have only one or two flags of their own. */
+function describe(uses: readonly Use[]): string {
+  const items = uses.map(({ spelling, type, meaning, defaultValue }) => {
+    const suffix = defaultValue === undefined ? "" : ` (default ${defaultValue})`;
+    return `${code(`${spelling} ${type}`.trim())}: ${meaning}${suffix}`;
+  });
+  return list(items);
 }
 
 function enumerate(title: string, uses: readonly Use[]): string {

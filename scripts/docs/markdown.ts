@@ -11,6 +11,10 @@ export function table(head: readonly string[], rows: readonly (readonly string[]
   return [line(head), `|${"---|".repeat(head.length)}`, ...rows.map(line)].join("\n");
 }
 
+export function list(items: readonly string[]): string {
+  return items.map((item) => `- ${inline(item)}`).join("\n");
+}
+
 export function code(text: string): string {
   return text === "" ? "" : `\`${text}\``;
 }
@@ -26,6 +30,10 @@ export function compareText(a: string, b: string): number {
 }
 
 function cell(text: string): string {
-  const escaped = text.replace(/`[^`]*`|</g, (part) => (part === "<" ? "&lt;" : part));
-  return escaped.replaceAll("|", "\\|").replace(/\s*\n\s*/g, " ");
+  return inline(text).replaceAll("|", "\\|");
+}
+
+/** Puts a text on one line, and escapes what would start an HTML tag outside code. */
+function inline(text: string): string {
+  return text.replace(/`[^`]*`|</g, (part) => (part === "<" ? "&lt;" : part)).replace(/\s*\n\s*/g, " ");
 }

@@ -1,4 +1,4 @@
-// Sends the example requests of docs/reference/api.md to an in-memory cluster.
+// Sends the example requests of docs/reference/api.md and openapi.json to an in-memory cluster.
 // After an intended change to a response, run this file with `-u`, and then `npm run docs`.
 
 import { resolve } from "node:path";

@@ -23,6 +23,11 @@ for (const [name, page] of [
   const text = fs.readFileSync(path.join(checkout, `docs/reference/${page}.md`), "utf8");
   const cells = text.match(/^\| `[^`]+`(, `[^`]+`)*/gm).join();
   found[name] = [...cells.matchAll(/`([^`]+)`/g)].map(([, word]) => word.replace("services.NAME.", ""));
+  // A key that is "like" another has the keys below that one.
+  for (const [, twin, original] of text.matchAll(/^\| `([^`]+)` \| like `([^`]+)`/gm)) {
+    const below = found[name].filter((key) => key.startsWith(`${original}.`) || key.startsWith(`${original}[]`));
+    found[name].push(...below.map((key) => twin + key.slice(original.length)));
+  }
 }
 
 const services = {
