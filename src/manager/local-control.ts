@@ -1,7 +1,7 @@
 // The control of a manager that does not lead. It reads the state applied here, and refuses every write.
 
 import type { Environment } from "../base/index.ts";
-import { NotLeader, type Store, type Writer } from "../store/index.ts";
+import { asMigrated, NotLeader, type Store, type View, type Writer } from "../store/index.ts";
 import { Ca, type Pki } from "./ca/index.ts";
 import { Control, type ManagerStatuses } from "./control/index.ts";
 
@@ -15,7 +15,13 @@ export interface LocalControlModules extends Environment {
 
 export function localControl(modules: LocalControlModules): Control {
   const ca = new Ca({ ...modules, writer: readOnlyWriter });
-  return new Control({ signal: modules.signal }, { ...modules, writer: readOnlyWriter, ca });
+  return new LocalControl({ signal: modules.signal }, { ...modules, writer: readOnlyWriter, ca });
+}
+
+class LocalControl extends Control {
+  override get view(): View {
+    return asMigrated(super.view);
+  }
 }
 
 const readOnlyWriter: Writer = {

@@ -111,7 +111,7 @@ export { LeaderLoop } from "./leader-loop.ts";
 export { isLeadershipLost, NotLeader, type ReplicatedLog, UnknownOutcome } from "./log.ts";
 export { mappedView } from "./mapped-view.ts";
 export { ingressOf, isMeshUsed, networkIdsOf, portHolders, publisherOfPort } from "./mesh.ts";
-export { migrate } from "./migrations/index.ts";
+export { asMigrated, migrate } from "./migrations/index.ts";
 export { isEndedRun } from "./one-offs.ts";
 export { pinned } from "./pinned-view.ts";
 export { notePreviewNode, previewOf, previewsIn, withPreviews } from "./previews.ts";

@@ -31,6 +31,8 @@ import { boundsOfRestarts } from "./services.ts";
 import { protectionOfLabels, withoutLeftGuards } from "./sites.ts";
 import type { Migration, Write } from "./writes.ts";
 
+export { asMigrated } from "./unmigrated.ts";
+
 /** Half of what a transaction may hold. A larger row is written alone. */
 const bytesMax = entryBytesMax / 2;
 /** Leaves room for the row's `meta`. */

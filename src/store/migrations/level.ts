@@ -1,6 +1,6 @@
 // Raises old data to `oldestRunningLevel`, whose fields the loops write unconditionally. Pure.
 
-import type { Network } from "../../gen/skep/v1/objects.ts";
+import type { Cluster, Network } from "../../gen/skep/v1/objects.ts";
 import { oldestRunningLevel } from "../agent-features.ts";
 import { clusterLevel } from "../format.ts";
 import { inMesh } from "../schema.ts";
@@ -17,6 +17,11 @@ export function* oldestLevel(view: View, newIngress: () => Network): Iterable<Wr
   // The swarm gets its ingress network only once, so a network that a user removed does not come back.
   const [ingress] = view.table("network").by("mesh", inMesh);
   if (level < firstLevelWithOverlays && !ingress) yield { kind: "put", table: "network", row: newIngress() };
-  const isFillingProtection = level < firstLevelWithProtection || cluster.isFillingProtection;
+  const isFillingProtection = lacksProtection(cluster) || undefined;
   yield { kind: "put", table: "cluster", row: { ...cluster, level: oldestRunningLevel, isFillingProtection } };
+}
+
+/** Whether the table `protection` has yet to get the rows of the services' labels. */
+export function lacksProtection(cluster: Cluster): boolean {
+  return clusterLevel(cluster) < firstLevelWithProtection || cluster.isFillingProtection === true;
 }

@@ -40,7 +40,7 @@ export function* withoutLeftGuards(view: View): Iterable<Write> {
 }
 
 /** Returns the rows that close exactly the requests that format 5 closes, by id. */
-function rowsOfLabels(view: View): ReadonlyMap<string, Protection> {
+export function rowsOfLabels(view: View): ReadonlyMap<string, Protection> {
   const sites = new Map(sitesOf(view).map((site) => [site.name, site]));
   const rows = new Map<string, Protection>();
   const set = (id: string, fields: Partial<Protection>): void =>

@@ -10,7 +10,15 @@ import { Entry } from "../../../src/gen/skep/v1/store.ts";
 import { defaultIngress } from "../../../src/manager/control/index.ts";
 import { readBackup } from "../../../src/manager/index.ts";
 import { withoutNewerFields } from "../../../src/store/format.ts";
-import { migrate, oldestRunningLevel, Store, tableNames, UnknownOutcome } from "../../../src/store/index.ts";
+import {
+  asMigrated,
+  migrate,
+  oldestRunningLevel,
+  Store,
+  tableNames,
+  UnknownOutcome,
+  type View,
+} from "../../../src/store/index.ts";
 import { VirtualClock } from "../../simulator/index.ts";
 import { freshSeed } from "../../support/seeds.ts";
 
@@ -83,6 +91,14 @@ describe.each(swarms)("the swarm of %s", (_, name, tables) => {
     expect(store.cluster?.isFillingProtection).toBeUndefined();
     await lead(disk, 500);
     expect(disk.log).toHaveLength(entries.length);
+  });
+
+  test("has the same protection before any leader has run", async () => {
+    const disk: Disk = { snapshot: await snapshotOf(), log: [] };
+    const protectionOf = (view: View) =>
+      [...view.table("protection").all()].map((row) => ({ ...row, meta: undefined }));
+    const before = protectionOf(asMigrated(await started(disk)));
+    expect(before).toEqual(protectionOf(await lead(disk, 500)));
   });
 
   test("ends with the same rows, wherever its leaders die", async () => {

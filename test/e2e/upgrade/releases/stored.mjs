@@ -25,7 +25,6 @@ const password = { password: allBytes };
  * - `swarm`: the name of the main swarm's archive, manifest and backup. `manager`: the node that opens it, by default m2.
  * - `lib`: the release whose lib.mjs reads all that this release had.
  * - `steady`: what a swarm at work keeps. `unsaved`: the parts that have changed between the backup and the manifest.
- * - `needsLeader`: a difference that lasts until a leader has migrated the rows.
  * - `secrets`: their contents, by the name of the manifest.
  * - `keys`: the backups of the swarm `locked`, each with its key in that manifest.
  * - `target`: the swarm whose state the backup target has. `volume`: the volume that volume.tar has.
@@ -56,7 +55,7 @@ const releases = {
     target: "plain",
     volume: "shop_rows",
   },
-  "02451098": { swarm: "stacks", target: "shop", needsLeader: /Guards\/\d: was "maintenance"/ },
+  "02451098": { swarm: "stacks", target: "shop" },
   e4d4c45b: { swarm: "runs", lib: "e4d4c45b", target: "shop" },
   a81e8b05: { swarm: "groups", lib: "a81e8b05", unsaved: ["audit"] },
   e0a68b79: { swarm: "records", lib: "e0a68b79", unsaved: ["audit"] },
@@ -91,8 +90,7 @@ await opened(1, `${swarm}.tar.gz`, [], async (hosts) => {
   await check("one manager alone reads all that was stored", async () => {
     await answers(hosts, manager, "services");
     // 0.1 and 0.2 recorded the histories later.
-    const found = lost(without(manifest.state, manifest.history ? ["history"] : []), await read(hosts, manager));
-    return found.filter((line) => !release.needsLeader?.test(line));
+    return lost(without(manifest.state, manifest.history ? ["history"] : []), await read(hosts, manager));
   });
   delete process.env.NODE_OPTIONS;
 });
