@@ -24,6 +24,7 @@ const codes: Readonly<Record<TableName, TableCode>> = {
   address: TableCode.ADDRESS,
   secret: TableCode.SECRET,
   config: TableCode.CONFIG,
+  standby: TableCode.STANDBY,
   revocation: TableCode.REVOCATION,
   attachment: TableCode.ATTACHMENT,
   login: TableCode.LOGIN,

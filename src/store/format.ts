@@ -52,6 +52,7 @@ export const additions = {
   "volume.keptAt.hasImageFiles": 11,
   "volume.keptAt.prunedImage": 11,
   "volume.pool": 11,
+  standby: 11,
   "revision.spec.hasStrictPorts": 11,
 } as const satisfies Levels;
 

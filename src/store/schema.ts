@@ -26,6 +26,7 @@ import type {
 import type { Project } from "../gen/skep/v1/projects.ts";
 import type { Protection } from "../gen/skep/v1/protection.ts";
 import type { LeftGuards, Release, StackLock, StackRecord } from "../gen/skep/v1/releases.ts";
+import type { Standby } from "../gen/skep/v1/standby.ts";
 import type { Tombstone } from "../gen/skep/v1/tombstone.ts";
 
 import {
@@ -68,6 +69,7 @@ export interface Rows {
   stackLock: StackLock;
   stack: StackRecord;
   project: Project;
+  standby: Standby;
   leftFolders: LeftFolders;
   mountedFolder: MountedFolder;
   replicaCopies: ReplicaCopies;
@@ -118,6 +120,8 @@ export interface Indexes {
   stack: never;
   project: never;
   revocation: never;
+  /** `home`, `node`: the id of the sending and of the receiving node. */
+  standby: "home" | "node";
   leftFolders: never;
   mountedFolder: never;
   replicaCopies: never;
@@ -211,6 +215,7 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
   stackLock: {},
   stack: {},
   project: {},
+  standby: { home: byField(({ home }) => home), node: byField(({ nodeId }) => nodeId) },
   leftFolders: {},
   mountedFolder: {},
   replicaCopies: {},

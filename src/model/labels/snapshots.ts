@@ -6,9 +6,9 @@ import { oneOfWords } from "./values.ts";
 export const snapshotsLabel = defineLabel({
   name: "skep.snapshots",
   grant: "none",
-  ...oneOfWords(["off", "local"]),
+  ...oneOfWords(["off", "local", "standby"]),
   default: "off",
-  help: 'Keep restore points of the data in a Btrfs pool on its node, which slows down commits ("off", or "local")',
+  help: 'Keep restore points of the data in a Btrfs pool on its node, which slows down commits ("off", "local", or "standby" to also keep a copy on another node)',
   modes: ["replicated"],
   level: 11,
 });

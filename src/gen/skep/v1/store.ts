@@ -33,6 +33,7 @@ import {
 import { Project } from "./projects.ts";
 import { Protection } from "./protection.ts";
 import { LeftGuards, Release, StackLock, StackRecord } from "./releases.ts";
+import { Standby } from "./standby.ts";
 import { Tombstone } from "./tombstone.ts";
 import { LeftFolders, MountedFolder, ReplicaCopies, Volume } from "./volume.ts";
 
@@ -63,6 +64,7 @@ export const Table = {
   JOURNAL_EVENT: 1280,
   JOURNAL_MARK: 1281,
   TOMBSTONE: 1290,
+  STANDBY: 1470,
   IMAGE: 300,
   RELEASE: 520,
   STACK_LOCK: 521,
@@ -103,6 +105,7 @@ export namespace Table {
   export type JOURNAL_EVENT = typeof Table.JOURNAL_EVENT;
   export type JOURNAL_MARK = typeof Table.JOURNAL_MARK;
   export type TOMBSTONE = typeof Table.TOMBSTONE;
+  export type STANDBY = typeof Table.STANDBY;
   export type IMAGE = typeof Table.IMAGE;
   export type RELEASE = typeof Table.RELEASE;
   export type STACK_LOCK = typeof Table.STACK_LOCK;
@@ -164,6 +167,7 @@ export interface Row {
     | { readonly $case: "journalEvent"; readonly value: JournalEvent }
     | { readonly $case: "journalMark"; readonly value: JournalMark }
     | { readonly $case: "tombstone"; readonly value: Tombstone }
+    | { readonly $case: "standby"; readonly value: Standby }
     | { readonly $case: "image"; readonly value: Image }
     | { readonly $case: "release"; readonly value: Release }
     | { readonly $case: "stackLock"; readonly value: StackLock }
@@ -480,6 +484,9 @@ export const Row = {
       case "tombstone":
         Tombstone.encode(message.row.value, writer.uint32(10322).fork()).ldelim();
         break;
+      case "standby":
+        Standby.encode(message.row.value, writer.uint32(11762).fork()).ldelim();
+        break;
       case "image":
         Image.encode(message.row.value, writer.uint32(2402).fork()).ldelim();
         break;
@@ -686,6 +693,13 @@ export const Row = {
 
           message.row = { $case: "tombstone", value: Tombstone.decode(reader, reader.uint32()) };
           continue;
+        case 1470:
+          if (tag !== 11762) {
+            break;
+          }
+
+          message.row = { $case: "standby", value: Standby.decode(reader, reader.uint32()) };
+          continue;
         case 300:
           if (tag !== 2402) {
             break;
@@ -846,6 +860,9 @@ export const Row = {
     }
     if (object.row?.$case === "tombstone" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "tombstone", value: Tombstone.fromPartial(object.row.value) };
+    }
+    if (object.row?.$case === "standby" && object.row?.value !== undefined && object.row?.value !== null) {
+      message.row = { $case: "standby", value: Standby.fromPartial(object.row.value) };
     }
     if (object.row?.$case === "image" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "image", value: Image.fromPartial(object.row.value) };

@@ -86,6 +86,18 @@ export const TransferStep = {
   TAKE_POINT: 62,
   /** READ_POINT - Sends an entry of a restore point, or its listing. */
   READ_POINT: 63,
+  /** STANDBY_LIST - On any node. Reports its snapshots of one standby, or without an id of all, and the space for another. */
+  STANDBY_LIST: 70,
+  /** STANDBY_SNAPSHOT - On the home. Takes a snapshot unless the pool still equals `base`, and deletes all others but `base`. */
+  STANDBY_SNAPSHOT: 71,
+  /** STANDBY_SEND - On the home. Sends a snapshot, or its difference from `base`. */
+  STANDBY_SEND: 72,
+  /** STANDBY_RECEIVE - On the standby. Receives, checks and flushes a snapshot. The first one creates the pool. */
+  STANDBY_RECEIVE: 73,
+  /** STANDBY_CONFIRM - On the standby. Records that its newest snapshot is still current. */
+  STANDBY_CONFIRM: 74,
+  /** STANDBY_DROP - On any node. Deletes the snapshots, and the pool unless it has members. */
+  STANDBY_DROP: 75,
 } as const;
 
 export type TransferStep = typeof TransferStep[keyof typeof TransferStep];
@@ -122,6 +134,12 @@ export namespace TransferStep {
   export type POOL_SWITCH = typeof TransferStep.POOL_SWITCH;
   export type TAKE_POINT = typeof TransferStep.TAKE_POINT;
   export type READ_POINT = typeof TransferStep.READ_POINT;
+  export type STANDBY_LIST = typeof TransferStep.STANDBY_LIST;
+  export type STANDBY_SNAPSHOT = typeof TransferStep.STANDBY_SNAPSHOT;
+  export type STANDBY_SEND = typeof TransferStep.STANDBY_SEND;
+  export type STANDBY_RECEIVE = typeof TransferStep.STANDBY_RECEIVE;
+  export type STANDBY_CONFIRM = typeof TransferStep.STANDBY_CONFIRM;
+  export type STANDBY_DROP = typeof TransferStep.STANDBY_DROP;
 }
 
 export const SendScope = {
@@ -242,7 +260,11 @@ export interface TransferOrder {
     | string
     | undefined;
   /** READ_POINT: `children` or `all` lists the entry with that much of its content. Absent: the content is sent. */
-  readonly listingDepth?: string | undefined;
+  readonly listingDepth?:
+    | string
+    | undefined;
+  /** The STANDBY steps. */
+  readonly standby?: StandbyOrder | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -255,6 +277,72 @@ export interface TransferOrder_LabelsEntry {
 export interface TransferOrder_ParentsEntry {
   readonly key: string;
   readonly value: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface StandbyOrder {
+  /** Of the row in standby.proto. A node rejects an epoch below the highest that it has seen. */
+  readonly id: string;
+  readonly epoch: number;
+  /** The pool's name on the home. */
+  readonly pool: string;
+  /** SNAPSHOT: the least sequence number, and the time. All other steps: the snapshot. */
+  readonly snapshot:
+    | StandbySnapshot
+    | undefined;
+  /** SNAPSHOT, SEND: the UUID of the newest snapshot that both nodes have. Empty: none. */
+  readonly base: string;
+  /** RECEIVE: the space that the home expects the stream to take. */
+  readonly bytes: number;
+  /** DROP: the snapshots stay if some are from before a sudden loss. */
+  readonly sparesHeld: boolean;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** One instant of a whole pool. */
+export interface StandbySnapshot {
+  /** Its name on both nodes is EPOCH-SEQUENCE. The sequence number also grows across epochs. */
+  readonly epoch: number;
+  readonly sequence: number;
+  /** Of the subvolume on the node that took it, which is the received UUID on the other. */
+  readonly uuid: string;
+  /** By the leader's clock. The home had no other data than this at that time, so an idle cycle advances it. */
+  readonly timeMs: number;
+  /** The leader has checked each id against the store. */
+  readonly members: readonly StandbyMember[];
+  /** It has come from another node. */
+  readonly isReceived: boolean;
+  /** Present: it is from before a sudden loss of data, and stays until this time. */
+  readonly heldUntilMs?: number | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface StandbyMember {
+  /** A volume's name, or a directory's path in a mount. Each node resolves it to its own path. */
+  readonly id: string;
+  readonly mark: string;
+  readonly labels: { [key: string]: string };
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface StandbyMember_LabelsEntry {
+  readonly key: string;
+  readonly value: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** What one node has of a standby, as its home or as its standby. */
+export interface StandbyState {
+  readonly id: string;
+  /** The pool's name on this node. */
+  readonly pool: string;
+  readonly epoch: number;
+  /** In that epoch, this node is the standby. */
+  readonly isReceiving: boolean;
+  /** All are complete and flushed. The oldest comes first. */
+  readonly snapshots: readonly StandbySnapshot[];
+  /** What the pool's data and snapshots take. */
+  readonly usedBytes: number;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -452,7 +540,11 @@ export interface TransferResult {
   readonly donePaths: readonly string[];
   readonly leftPaths: { [key: string]: string };
   /** UNPACK: as in `NewSnapshot`. */
-  readonly replicaHostnames?: string | undefined;
+  readonly replicaHostnames?:
+    | string
+    | undefined;
+  /** The STANDBY steps. */
+  readonly standby?: StandbyReport | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -465,6 +557,14 @@ export interface TransferResult_LabelsEntry {
 export interface TransferResult_LeftPathsEntry {
   readonly key: string;
   readonly value: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface StandbyReport {
+  /** After the step. */
+  readonly states: readonly StandbyState[];
+  /** LIST: the space that standbys may still take on the disk of the pools. */
+  readonly roomBytes: number;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -531,6 +631,7 @@ function createBaseTransferOrder(): TransferOrder {
     pool: undefined,
     pointOf: undefined,
     listingDepth: undefined,
+    standby: undefined,
   };
 }
 
@@ -640,6 +741,9 @@ export const TransferOrder = {
     }
     if (message.listingDepth !== undefined) {
       writer.uint32(2258).string(message.listingDepth);
+    }
+    if (message.standby !== undefined) {
+      StandbyOrder.encode(message.standby, writer.uint32(11762).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -903,6 +1007,13 @@ export const TransferOrder = {
 
           message.listingDepth = reader.string();
           continue;
+        case 1470:
+          if (tag !== 11762) {
+            break;
+          }
+
+          message.standby = StandbyOrder.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -977,6 +1088,9 @@ export const TransferOrder = {
     message.pool = object.pool ?? undefined;
     message.pointOf = object.pointOf ?? undefined;
     message.listingDepth = object.listingDepth ?? undefined;
+    message.standby = (object.standby !== undefined && object.standby !== null)
+      ? StandbyOrder.fromPartial(object.standby)
+      : undefined;
     return message;
   },
 };
@@ -1093,6 +1207,479 @@ export const TransferOrder_ParentsEntry = {
     copyUnknown(object, message);
     message.key = object.key ?? "";
     message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBaseStandbyOrder(): StandbyOrder {
+  return { id: "", epoch: 0, pool: "", snapshot: undefined, base: "", bytes: 0, sparesHeld: false };
+}
+
+export const StandbyOrder = {
+  encode(message: StandbyOrder, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.id !== "") {
+      writer.uint32(10).string(message.id);
+    }
+    if (message.epoch !== 0) {
+      writer.uint32(16).uint64(message.epoch);
+    }
+    if (message.pool !== "") {
+      writer.uint32(26).string(message.pool);
+    }
+    if (message.snapshot !== undefined) {
+      StandbySnapshot.encode(message.snapshot, writer.uint32(34).fork()).ldelim();
+    }
+    if (message.base !== "") {
+      writer.uint32(42).string(message.base);
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(48).uint64(message.bytes);
+    }
+    if (message.sparesHeld !== false) {
+      writer.uint32(56).bool(message.sparesHeld);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): StandbyOrder {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseStandbyOrder() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.id = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.epoch = longToNumber(reader.uint64() as Long);
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.pool = reader.string();
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.snapshot = StandbySnapshot.decode(reader, reader.uint32());
+          continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.base = reader.string();
+          continue;
+        case 6:
+          if (tag !== 48) {
+            break;
+          }
+
+          message.bytes = longToNumber(reader.uint64() as Long);
+          continue;
+        case 7:
+          if (tag !== 56) {
+            break;
+          }
+
+          message.sparesHeld = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<StandbyOrder>): StandbyOrder {
+    return StandbyOrder.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<StandbyOrder>): StandbyOrder {
+    const message = createBaseStandbyOrder() as any;
+    copyUnknown(object, message);
+    message.id = object.id ?? "";
+    message.epoch = object.epoch ?? 0;
+    message.pool = object.pool ?? "";
+    message.snapshot = (object.snapshot !== undefined && object.snapshot !== null)
+      ? StandbySnapshot.fromPartial(object.snapshot)
+      : undefined;
+    message.base = object.base ?? "";
+    message.bytes = object.bytes ?? 0;
+    message.sparesHeld = object.sparesHeld ?? false;
+    return message;
+  },
+};
+
+function createBaseStandbySnapshot(): StandbySnapshot {
+  return {
+    epoch: 0,
+    sequence: 0,
+    uuid: "",
+    timeMs: 0,
+    members: [],
+    isReceived: false,
+    heldUntilMs: undefined,
+  };
+}
+
+export const StandbySnapshot = {
+  encode(message: StandbySnapshot, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.epoch !== 0) {
+      writer.uint32(8).uint64(message.epoch);
+    }
+    if (message.sequence !== 0) {
+      writer.uint32(16).uint64(message.sequence);
+    }
+    if (message.uuid !== "") {
+      writer.uint32(26).string(message.uuid);
+    }
+    if (message.timeMs !== 0) {
+      writer.uint32(32).uint64(message.timeMs);
+    }
+    for (const v of message.members) {
+      StandbyMember.encode(v!, writer.uint32(42).fork()).ldelim();
+    }
+    if (message.isReceived !== false) {
+      writer.uint32(48).bool(message.isReceived);
+    }
+    if (message.heldUntilMs !== undefined) {
+      writer.uint32(56).uint64(message.heldUntilMs);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): StandbySnapshot {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseStandbySnapshot() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.epoch = longToNumber(reader.uint64() as Long);
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.sequence = longToNumber(reader.uint64() as Long);
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.uuid = reader.string();
+          continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.timeMs = longToNumber(reader.uint64() as Long);
+          continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.members.push(StandbyMember.decode(reader, reader.uint32()));
+          continue;
+        case 6:
+          if (tag !== 48) {
+            break;
+          }
+
+          message.isReceived = reader.bool();
+          continue;
+        case 7:
+          if (tag !== 56) {
+            break;
+          }
+
+          message.heldUntilMs = longToNumber(reader.uint64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<StandbySnapshot>): StandbySnapshot {
+    return StandbySnapshot.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<StandbySnapshot>): StandbySnapshot {
+    const message = createBaseStandbySnapshot() as any;
+    copyUnknown(object, message);
+    message.epoch = object.epoch ?? 0;
+    message.sequence = object.sequence ?? 0;
+    message.uuid = object.uuid ?? "";
+    message.timeMs = object.timeMs ?? 0;
+    message.members = object.members?.map((e) => StandbyMember.fromPartial(e)) || [];
+    message.isReceived = object.isReceived ?? false;
+    message.heldUntilMs = object.heldUntilMs ?? undefined;
+    return message;
+  },
+};
+
+function createBaseStandbyMember(): StandbyMember {
+  return { id: "", mark: "", labels: {} };
+}
+
+export const StandbyMember = {
+  encode(message: StandbyMember, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.id !== "") {
+      writer.uint32(10).string(message.id);
+    }
+    if (message.mark !== "") {
+      writer.uint32(18).string(message.mark);
+    }
+    Object.entries(message.labels).forEach(([key, value]) => {
+      StandbyMember_LabelsEntry.encode({ key: key as any, value }, writer.uint32(26).fork()).ldelim();
+    });
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): StandbyMember {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseStandbyMember() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.id = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.mark = reader.string();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          const entry3 = StandbyMember_LabelsEntry.decode(reader, reader.uint32());
+          if (entry3.value !== undefined) {
+            message.labels[entry3.key] = entry3.value;
+          }
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<StandbyMember>): StandbyMember {
+    return StandbyMember.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<StandbyMember>): StandbyMember {
+    const message = createBaseStandbyMember() as any;
+    copyUnknown(object, message);
+    message.id = object.id ?? "";
+    message.mark = object.mark ?? "";
+    message.labels = Object.entries(object.labels ?? {}).reduce<{ [key: string]: string }>((acc, [key, value]) => {
+      if (value !== undefined) {
+        acc[key] = globalThis.String(value);
+      }
+      return acc;
+    }, {});
+    return message;
+  },
+};
+
+function createBaseStandbyMember_LabelsEntry(): StandbyMember_LabelsEntry {
+  return { key: "", value: "" };
+}
+
+export const StandbyMember_LabelsEntry = {
+  encode(message: StandbyMember_LabelsEntry, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== "") {
+      writer.uint32(18).string(message.value);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): StandbyMember_LabelsEntry {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseStandbyMember_LabelsEntry() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.key = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.value = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<StandbyMember_LabelsEntry>): StandbyMember_LabelsEntry {
+    return StandbyMember_LabelsEntry.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<StandbyMember_LabelsEntry>): StandbyMember_LabelsEntry {
+    const message = createBaseStandbyMember_LabelsEntry() as any;
+    copyUnknown(object, message);
+    message.key = object.key ?? "";
+    message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBaseStandbyState(): StandbyState {
+  return { id: "", pool: "", epoch: 0, isReceiving: false, snapshots: [], usedBytes: 0 };
+}
+
+export const StandbyState = {
+  encode(message: StandbyState, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.id !== "") {
+      writer.uint32(10).string(message.id);
+    }
+    if (message.pool !== "") {
+      writer.uint32(18).string(message.pool);
+    }
+    if (message.epoch !== 0) {
+      writer.uint32(24).uint64(message.epoch);
+    }
+    if (message.isReceiving !== false) {
+      writer.uint32(32).bool(message.isReceiving);
+    }
+    for (const v of message.snapshots) {
+      StandbySnapshot.encode(v!, writer.uint32(42).fork()).ldelim();
+    }
+    if (message.usedBytes !== 0) {
+      writer.uint32(48).uint64(message.usedBytes);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): StandbyState {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseStandbyState() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.id = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.pool = reader.string();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.epoch = longToNumber(reader.uint64() as Long);
+          continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.isReceiving = reader.bool();
+          continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.snapshots.push(StandbySnapshot.decode(reader, reader.uint32()));
+          continue;
+        case 6:
+          if (tag !== 48) {
+            break;
+          }
+
+          message.usedBytes = longToNumber(reader.uint64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<StandbyState>): StandbyState {
+    return StandbyState.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<StandbyState>): StandbyState {
+    const message = createBaseStandbyState() as any;
+    copyUnknown(object, message);
+    message.id = object.id ?? "";
+    message.pool = object.pool ?? "";
+    message.epoch = object.epoch ?? 0;
+    message.isReceiving = object.isReceiving ?? false;
+    message.snapshots = object.snapshots?.map((e) => StandbySnapshot.fromPartial(e)) || [];
+    message.usedBytes = object.usedBytes ?? 0;
     return message;
   },
 };
@@ -2138,6 +2725,7 @@ function createBaseTransferResult(): TransferResult {
     donePaths: [],
     leftPaths: {},
     replicaHostnames: undefined,
+    standby: undefined,
   };
 }
 
@@ -2220,6 +2808,9 @@ export const TransferResult = {
     });
     if (message.replicaHostnames !== undefined) {
       writer.uint32(2082).string(message.replicaHostnames);
+    }
+    if (message.standby !== undefined) {
+      StandbyReport.encode(message.standby, writer.uint32(11762).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -2420,6 +3011,13 @@ export const TransferResult = {
 
           message.replicaHostnames = reader.string();
           continue;
+        case 1470:
+          if (tag !== 11762) {
+            break;
+          }
+
+          message.standby = StandbyReport.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2476,6 +3074,9 @@ export const TransferResult = {
       {},
     );
     message.replicaHostnames = object.replicaHostnames ?? undefined;
+    message.standby = (object.standby !== undefined && object.standby !== null)
+      ? StandbyReport.fromPartial(object.standby)
+      : undefined;
     return message;
   },
 };
@@ -2592,6 +3193,64 @@ export const TransferResult_LeftPathsEntry = {
     copyUnknown(object, message);
     message.key = object.key ?? "";
     message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBaseStandbyReport(): StandbyReport {
+  return { states: [], roomBytes: 0 };
+}
+
+export const StandbyReport = {
+  encode(message: StandbyReport, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.states) {
+      StandbyState.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    if (message.roomBytes !== 0) {
+      writer.uint32(16).uint64(message.roomBytes);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): StandbyReport {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseStandbyReport() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.states.push(StandbyState.decode(reader, reader.uint32()));
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.roomBytes = longToNumber(reader.uint64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<StandbyReport>): StandbyReport {
+    return StandbyReport.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<StandbyReport>): StandbyReport {
+    const message = createBaseStandbyReport() as any;
+    copyUnknown(object, message);
+    message.states = object.states?.map((e) => StandbyState.fromPartial(e)) || [];
+    message.roomBytes = object.roomBytes ?? 0;
     return message;
   },
 };

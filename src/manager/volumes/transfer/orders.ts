@@ -35,9 +35,18 @@ export type StepOrder =
   | Step<TransferStep.POOL_COPY | TransferStep.POOL_SWITCH, "pool">
   | Step<TransferStep.TAKE_POINT, "companions">
   | Step<TransferStep.READ_POINT, "snapshotId" | "entry", "listingDepth">
+  | Step<StandbyStep, "standby">
   | Step<TransferStep.DRAFT, "companions" | "repositories" | "snapshot" | "parents">
   | Step<TransferStep.PUBLISH, "repository" | "snapshot" | "snapshotId" | "tree">
   | Step<TransferStep.TEST_RESTORE, "repository" | "snapshotId" | "size", "tree" | "load">;
+
+export type StandbyStep =
+  | TransferStep.STANDBY_LIST
+  | TransferStep.STANDBY_SNAPSHOT
+  | TransferStep.STANDBY_SEND
+  | TransferStep.STANDBY_RECEIVE
+  | TransferStep.STANDBY_CONFIRM
+  | TransferStep.STANDBY_DROP;
 
 export type OrderOf<S extends TransferStep> = Extract<StepOrder, { readonly step: S }>;
 export type FieldsOf<S extends TransferStep> = Omit<OrderOf<S>, "step">;

@@ -197,6 +197,20 @@ const owners: Readonly<
   },
   revocation: { creates: ["control"], deletes: ["control"], fields: { digests: ["control"] } },
   tombstone: { creates: ["control"], deletes: ["control"], fields: {} },
+  standby: {
+    creates: ["mover", "control"],
+    deletes: ["mover", "control"],
+    fields: {
+      home: ["mover", "control"],
+      pool: ["mover", "control"],
+      epoch: ["mover", "control"],
+      nodeId: ["mover", "control"],
+      isComplete: ["mover", "control"],
+      former: ["mover", "control"],
+      volumes: ["mover", "control"],
+      fault: ["mover", "control"],
+    },
+  },
   leftFolders: { creates: ["control"], deletes: ["control"], fields: {} },
   leftGuards: { creates: ["control"], deletes: ["control"], fields: { routes: ["control"] } },
   protection: {
