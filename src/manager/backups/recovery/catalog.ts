@@ -16,7 +16,7 @@ import {
 } from "../../../model/index.ts";
 import { backupRecordOf, mayWrite, type View } from "../../../store/index.ts";
 import { formerDirectoryOf } from "../../control/index.ts";
-import { PoolPoints } from "./pool-points.ts";
+import type { PoolPoints } from "./pool-points.ts";
 
 /** A backup that follows a restore point this closely was made from it, and is slower to restore. */
 const samePointMs = 1_000;

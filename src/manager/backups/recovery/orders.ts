@@ -12,11 +12,12 @@ import {
   type RestoreOrder,
   type RestoreSource,
 } from "../../volumes/transfer/index.ts";
-import { SnapshotCatalog } from "./catalog.ts";
+import type { SnapshotCatalog } from "./catalog.ts";
 import { lossOf, lossSince } from "./loss.ts";
 import { holdersOf, spaceOf } from "./node.ts";
-import { dumpRefusal, RestorePlanner, requireUnused } from "./planner.ts";
-import { PoolPoints } from "./pool-points.ts";
+import type { RestorePlanner } from "./planner.ts";
+import { dumpRefusal, requireUnused } from "./planner.ts";
+import type { PoolPoints } from "./pool-points.ts";
 
 export interface RestoreOrdersModules {
   readonly store: View;

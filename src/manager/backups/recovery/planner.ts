@@ -15,7 +15,7 @@ import {
 import { rejoinedNodes } from "../../../scheduler/index.ts";
 import { isInPool, type View } from "../../../store/index.ts";
 import { requireReplaceable, requireUnconverted } from "../../volumes/transfer/index.ts";
-import { SnapshotCatalog } from "./catalog.ts";
+import type { SnapshotCatalog } from "./catalog.ts";
 import { laterJobWarnings } from "./later-jobs.ts";
 import { type AssignmentOf, type LoadOrders, loaderOf } from "./load.ts";
 import { blockerForDownload, blockerForTasks, chooseNode, combinedSize, holdersOf, liveHome } from "./node.ts";
