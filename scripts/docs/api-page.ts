@@ -3,7 +3,7 @@
 import { type Example, readExamples } from "./api-examples.ts";
 import { code, page, table } from "./markdown.ts";
 import { apiPrefix, type Operation, type Operations, routeKey } from "./read-operations.ts";
-import { routeCells, routeColumns, sortedRoutes } from "./routes.ts";
+import { lowestRole, recordOf, sortedRoutes } from "./routes.ts";
 
 export const introduction =
   "Skep extends the Docker Engine API with these routes, and serves both on the same socket. " +
@@ -54,8 +54,8 @@ export function apiPage({ operations }: Operations): string {
     introduction,
     `The paths in the tables are relative to ${code(apiPrefix)}. [openapi.json](openapi.json) explains the parameters ` +
       "and fields of all requests and responses, and has more examples. [Access](../guides/access.md) explains the roles, and how to connect from another host. " +
-      "The leader handles a request, unless its description says otherwise. The last column has the line that the " +
-      "daemon logs for a successful change, and the action that `skep audit` shows.",
+      "The leader handles a request, unless its description says otherwise. In openapi.json, `x-log-line` has the line " +
+      "that the daemon logs for a successful change, and the action that `skep audit` shows.",
     "## Streaming responses",
     streamFormats,
     ...titles.flatMap((title) => [
@@ -72,11 +72,11 @@ export function apiPage({ operations }: Operations): string {
 /** Routes with the same role and log line share a row. */
 function dockerTable(where: string): string {
   const routes = sortedRoutes.filter((route) => route.where === where && !route.path.startsWith(apiPrefix));
-  const rows = [...Map.groupBy(routes, (route) => routeCells(route).join("\n"))].map(([cells, same]) => [
+  const rows = [...Map.groupBy(routes, (route) => `${lowestRole(route)}\n${recordOf(route)}`)].map(([cells, same]) => [
     same.map(({ method, path }) => code(`${method} ${path}`)).join(", "),
     ...cells.split("\n"),
   ]);
-  return table(["routes", ...routeColumns], rows);
+  return table(["routes", "minimum role", "log line (audit action)"], rows);
 }
 
 function resourceOf(route: string): string {
@@ -87,8 +87,8 @@ function resourceOf(route: string): string {
 }
 
 function routesTable(operations: readonly Operation[]): string {
-  const rows = operations.map((each) => [code(routeKey(each.route)), describe(each), ...routeCells(each.route)]);
-  return table(["route", "description", ...routeColumns], rows);
+  const rows = operations.map((each) => [code(routeKey(each.route)), describe(each), lowestRole(each.route)]);
+  return table(["route", "description", "minimum role"], rows);
 }
 
 /** The first sentence of the summary. The others explain parameters and fields, so only openapi.json has them. */

@@ -6,7 +6,7 @@ import { introduction, streamFormats } from "./api-page.ts";
 import { bytesType, type Schema } from "./json-schema.ts";
 import { compareText } from "./markdown.ts";
 import { apiPrefix, type Operation, type Operations, routeKey } from "./read-operations.ts";
-import { lowestRole } from "./routes.ts";
+import { lowestRole, recordOf } from "./routes.ts";
 
 /** Every change at the leader reads this parameter. */
 const lock = {
@@ -62,6 +62,7 @@ function encodeOperation(
     description: `Requires the \`${route.permission}\` permission. The minimum role is \`${lowestRole(route)}\`.`,
     tags: [route.object],
     "x-permission": route.permission,
+    "x-log-line": recordOf(route) || undefined,
     parameters: [
       ...(route.path.includes("{id}") ? [id] : []),
       ...parameters("query", query),

@@ -85,12 +85,13 @@ function isBelow({ path }: Key, parent: string): boolean {
   return path.startsWith(`${parent}.`) || path.startsWith(`${parent}[]`);
 }
 
-/** Neighbours with the same parent and the same values share a row. */
+/** Siblings with the same values share a row, unless other keys are below them. */
 function rowsOf(keys: readonly Key[]): readonly (readonly string[])[] {
-  const kindOf = (key?: Key) => key && `${key.path.replace(/[^.]+$/, "")} ${key.values}`;
-  const starts = keys.flatMap((key, at) => (kindOf(key) === kindOf(keys[at - 1]) ? [] : at));
-  const runs = starts.map((start, at) => keys.slice(start, starts[at + 1]));
-  return runs.map((run) => [run.map(nameOf).join(", "), run[0]?.values ?? ""]);
+  const rowKeyOf = ({ path, values }: Key) => {
+    const isLeaf = !values.startsWith("like ") && !keys.some((key) => isBelow(key, path));
+    return isLeaf ? `${path.replace(/[^.]+$/, "")} ${values}` : path;
+  };
+  return [...Map.groupBy(keys, rowKeyOf).values()].map((same) => [same.map(nameOf).join(", "), same[0]?.values ?? ""]);
 }
 
 function nameOf({ path }: Key): string {

@@ -17,7 +17,7 @@ export function logLinesPage(sources: readonly Source[]): string {
     "Log lines",
     "These are all the warnings and errors that the daemon logs. A line's fields identify the node, task or address, and " +
       "`error` or `reason` gives the cause. A persistent problem is logged when it starts, and at level `info` when it is resolved.",
-    'Please report each line marked "Bug", with the lines before it. The [API](api.md) page lists the lines that record ' +
+    'Please report each line marked "Bug", with the lines before it. The [API reference](api.md) has the lines that record ' +
       "changes by users.",
     table(["line", "meaning and action"], rows),
   );

@@ -7,12 +7,10 @@ import { compareText } from "./markdown.ts";
 
 export const sortedRoutes = routes.toSorted((a, b) => compareText(a.path, b.path) || compareText(a.method, b.method));
 
-export const routeColumns = ["minimum role", "log line (audit action)"];
-
-export function routeCells(route: Route): readonly string[] {
+/** The line that the daemon logs for a successful change, with the action that `skep audit` shows. Empty: a plain read. */
+export function recordOf(route: Route): string {
   const line = logTextOf(route.forAdmins ?? route);
-  const record = `${line} (${(route.forAdmins ?? route).action})${route.forAdmins ? ", for an admin" : ""}`;
-  return [lowestRole(route), line === "" ? "" : record];
+  return line && `${line} (${(route.forAdmins ?? route).action})${route.forAdmins ? ", for an admin" : ""}`;
 }
 
 export function lowestRole({ permission }: Route): string {

@@ -6,7 +6,7 @@ import { loginServer } from "../model/index.ts";
 import { fetchText } from "./collect.ts";
 import type { ApiModules } from "./modules.ts";
 
-/** @limit Images: timeout for verifying a registry login */
+/** The timeout for verifying a registry login. */
 const verifyMs = 10_000;
 
 /** Rejects unless the registry accepts the login. A wrong login would break the pulls of all its services. */

@@ -31,7 +31,7 @@ import type { State, SwarmMembership } from "./storage/state.ts";
  * @limit Requests: timeout for `swarm join`, which then continues in the background
  */
 const joinWaitMs = 20_000;
-/** @limit Nodes: manager addresses that a member tries for one `swarm join` */
+/** The most manager addresses that a member tries for one `swarm join`. */
 const newAddressesMax = 8;
 const sessionPollMs = 100;
 /** The first wait between two tries to start the node as a member. */

@@ -26,10 +26,7 @@ import type { SiteRoute } from "./sites.ts";
 import { stackLabel } from "./stack.ts";
 import type { TaskState } from "./task.ts";
 
-/**
- * A service is stalled after this long without progress, plus the delays of its own updates.
- * @limit Stacks: timeout for a service or deploy that makes no progress, plus its configured delays
- */
+/** A service is stalled after this long without progress, plus the delays of its own updates. */
 export const stallLimitMs = 5 * 60_000;
 /**
  * A task that keeps failing gets the tries that fit into this time. Then a command stops waiting for it.

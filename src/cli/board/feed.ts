@@ -27,7 +27,7 @@ const refusedRetryMs = 30_000;
 const usageEveryMs = 5_000;
 /** The journal is read sooner if the dashboard has provisional events. */
 const journalEveryMs = 15_000;
-/** @limit Logs and dashboards: entries of the journal among the events of a dashboard */
+/** The most entries of the journal among the events of a dashboard. */
 const journalEntriesMax = 300;
 /** The leader has written a change to the journal after this time. */
 const journalDelayMs = 1_000;

@@ -11,7 +11,7 @@ import { isTemporary, retryDuringOutage } from "../progress/wait.ts";
 import { Uploader } from "../upload.ts";
 import type { ImageSource, OpenImage, SourceBlob } from "./source.ts";
 
-/** @limit Images: attempts per push; a push restarts after a leader change */
+/** The most attempts per push; a push restarts after a leader change. */
 const triesMax = 5;
 /** @limit Images: timeout for a pushed image to reach a majority of the managers */
 const copyWaitMs = 30 * 60_000;

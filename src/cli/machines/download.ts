@@ -14,7 +14,7 @@ export interface Download {
   readonly sha256: string;
 }
 
-/** @limit Requests: timeout for a stalled download of Node.js or restic */
+/** The timeout for a stalled download of Node.js or restic. */
 const stalledMs = 60_000;
 
 /** SKEP_DOWNLOAD_MIRROR is the URL of a directory that has the same file. */

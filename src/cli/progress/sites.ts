@@ -15,7 +15,7 @@ const tellAfterMs = 2_000;
 /**
  * A program that the deploy has removed may still hold the proxy's ports while it stops, and a node may still adapt to
  * its firewall.
- * @limit Sites: time that a command waits for a proxy that reports an error
+ * The time that a command waits for a proxy that reports an error.
  */
 const proxyFaultWaitMs = 30_000;
 

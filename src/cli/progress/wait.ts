@@ -33,10 +33,7 @@ const interruptNotice = "Press Ctrl-C to stop waiting. The operation continues i
 export const pollMs = 200;
 /** The pause between the polls of a wait that usually ends soon. After a second, it adds at most 5% to the wait. */
 export const shortPollMs = (waitedMs: number): number => Math.min(pollMs, Math.max(50, Math.round(waitedMs / 20)));
-/**
- * While managers elect a leader, no poll succeeds. After this time the wait has failed.
- * @limit Requests: time that a command keeps waiting for a service while no manager is reachable
- */
+/** While managers elect a leader, no poll succeeds. After this time the wait has failed. */
 const outageMaxMs = 30_000;
 
 /** Returns the exit code. @throws CliError when the service has failed or is stalled, or the daemon stays away */

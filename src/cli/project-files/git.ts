@@ -34,7 +34,7 @@ interface Index {
   readonly submodules: readonly string[];
 }
 
-/** @limit Stacks: one Git command that a deploy runs to list the project's files */
+/** The timeout for each Git command that a deploy runs to list the project's files. */
 const gitMaxMs = 30_000;
 const submoduleMode = "160000";
 

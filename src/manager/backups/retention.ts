@@ -8,9 +8,9 @@ import type { BackupRecord } from "../../gen/skep/v1/backup_record.ts";
 import { type BackupSnapshot, backupDefaults, backupKeep, withoutIncidental } from "../../model/index.ts";
 
 const dayMs = 86_400_000;
-/** @limit Backups: time for which every snapshot is kept */
+/** The time for which every snapshot is kept. */
 const keepAllMs = 2 * dayMs;
-/** @limit Backups: time until a shorter `skep.backup.keep` deletes backups, in a stack that deployers can change */
+/** The time until a shorter `skep.backup.keep` deletes backups, in a stack that deployers can change. */
 const shorteningMs = 30 * dayMs;
 
 export interface Retention {

@@ -42,10 +42,7 @@ export function nextStep(facts: NameFacts): Step {
   return { kind: isOrdered ? "advance" : "order" };
 }
 
-/**
- * A certificate with less time than this counts as a failure. It would be due again at once.
- * @limit Sites: minimum lifetime of an ordered certificate
- */
+/** A certificate with less time than this counts as a failure. It would be due again at once. */
 export const certificateLifeMinMs = 30_000;
 
 /** After two thirds of the time that is left. CAs date certificates back, so their start does not count. */

@@ -22,7 +22,7 @@ const tellAfterMs = 30_000;
  * @limit Sites: wait for a visible DNS-01 record to reach all locations, with `--acme-dns-wait on`; it doubles with each failed order
  */
 const spreadFirstMs = 30_000;
-/** @limit Sites: maximum wait for a visible DNS-01 record to reach all locations */
+/** The maximum wait for a visible DNS-01 record to reach all locations. */
 const spreadMaxMs = 4 * 60_000;
 /** @limit Sites: wait for a DNS-01 record if the leader cannot ask the zone's name servers */
 const unseenWaitMs = 2 * 60_000;

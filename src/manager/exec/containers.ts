@@ -6,7 +6,7 @@ import { type Node, NodeState, type Task, TaskState } from "../../gen/skep/v1/ob
 import { isOnNode, isWanted, keepsContainers, type NodeCaller, nodeName, stateOf } from "../../model/index.ts";
 import { taskSpecOf, type View } from "../../store/index.ts";
 
-/** @limit Services: timeout for a node to signal or pause containers, or to list the files in their writable layers */
+/** The timeout for a node to signal or pause containers, or to list the files in their writable layers. */
 const withinMs = 20_000;
 /** Timeout for a node to list the containers of a stack. */
 const listMs = 5_000;

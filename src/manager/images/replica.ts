@@ -29,7 +29,7 @@ const checkEveryMs = 30_000;
 /** A pass reads the whole directory, so the images of one deploy share their passes. */
 const pauseMs = 50;
 const retryMs = 3_000;
-/** @limit Images: retention of an uploaded layer that no image references */
+/** The retention of an uploaded layer that no image references. */
 const strayMs = 24 * 3_600_000;
 /** For this long, the blobs that an upload relies on stay without a row. */
 const leaseMs = 3_600_000;

@@ -4,7 +4,7 @@ import { millis, wallTime } from "../../base/index.ts";
 import type { Image, ImageHoldings } from "../../gen/skep/v1/images.ts";
 import { holdsSentFiles } from "../../model/index.ts";
 
-/** @limit Images: retention of an image that no revision and no project's record references */
+/** The retention of an image that no revision and no project's record references. */
 const unusedMs = 24 * 3_600_000;
 /** @limit Images: total size of the unused project files that the managers keep for that long */
 const unusedFilesBytesMax = 1024 ** 3;

@@ -37,7 +37,7 @@ import { groupToMove, mustLeave } from "../volumes/mover/index.ts";
 import { failuresOf } from "./explain/failures.ts";
 import { hostname, slotName } from "./names.ts";
 
-/** @limit Nodes: steps in the status of a drain; blocked ones come first */
+/** The most steps in the status of a drain; blocked ones come first. */
 const stepsMax = 50;
 /**
  * A replacement may fail once or twice while its database moves.

@@ -6,7 +6,7 @@ import { Task, TaskState } from "../../gen/skep/v1/objects.ts";
 
 /** More than the lines that can be under way to a client. */
 const tasksMax = 20_000;
-/** @limit Logs and dashboards: time for which a deleted task can be inspected after its retained lines were read */
+/** The time for which a deleted task can be inspected after its retained lines were read. */
 const keptMs = 3_600_000;
 
 export type DeletedTask = Pick<Task, "id" | "serviceId" | "nodeId" | "slot">;

@@ -11,11 +11,11 @@
 import { millis } from "../../base/index.ts";
 import type { Alert } from "../../gen/skep/v1/notifications.ts";
 
-/** @limit Notifications: time that a problem must persist before its alert is sent */
+/** The time that a problem must persist before its alert is sent. */
 const lastingMs = 60_000;
 /**
  * A problem that returns sooner has not ended. Each return after an all-clear doubles the time.
- * @limit Notifications: time that a problem must be absent before it is reported as resolved
+ * The time that a problem must be absent before it is reported as resolved.
  */
 const clearMs = 30_000;
 /** The longest delay before a flapping problem is reported as resolved. */

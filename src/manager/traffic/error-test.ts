@@ -12,10 +12,10 @@ const alpha = 1e-3;
 const margin = { factor: 1.2, share: 0.001 };
 /**
  * The requests of one client are not independent, so a few errors prove nothing.
- * @limit Sites: 5xx responses required before canaries are rolled back
+ * The 5xx responses required before canaries are rolled back.
  */
 const errorsMin = 10;
-/** @limit Sites: requests that canaries must serve before `skep.canary.promote-after` promotes them */
+/** The requests that canaries must serve before `skep.canary.promote-after` promotes them. */
 export const canaryRequestsMin = 100;
 /** Canaries wait while their share exceeds the old tasks' by this many standard deviations, and by the margin. */
 const doubtDeviations = 2;

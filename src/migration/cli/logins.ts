@@ -37,7 +37,7 @@ interface Repository {
 
 type Access = "granted" | "denied" | "missing" | "silent";
 
-/** @limit Migration: timeout for a registry request in `move check` */
+/** The timeout for a registry request in `move check`. */
 const answerMaxMs = 20_000;
 const triesMax = 3;
 

@@ -28,7 +28,7 @@ import {
 /** Docker allows 500 KB for each, so one task holds at most 100 MB. */
 const secretsPerTask = 200;
 const valuesBytesMax = 128 * 1024 * 1024;
-/** @limit Migration: startup timeout of the task that reads Docker's secrets */
+/** The startup timeout of the task that reads Docker's secrets. */
 const startMaxMs = 120_000;
 const pollMs = 100;
 /** How often a task is started again, because a template needs one more name. */

@@ -4,7 +4,7 @@ import { engineNameOf, familiarImage, parseImage, rpcError, truncate } from "../
 import type { DiskSpace } from "../../gen/skep/v1/dispatcher.ts";
 import { type Node, NodeState } from "../../gen/skep/v1/objects.ts";
 
-/** @limit Nodes: default disk usage, in percent, above which old images are removed (`--disk-limit`) */
+/** The default disk usage, in percent, above which old images are removed (`--disk-limit`). */
 const defaultPercent = 80;
 /** @limit Nodes: lowest `--disk-limit`, in percent */
 const percentMin = 20;

@@ -10,7 +10,7 @@ const allowedMax = 200;
 const usersMax = 100;
 /**
  * Each step doubles the time, and HAProxy ends itself when one hash takes seconds.
- * @limit Sites: bcrypt cost of a password
+ * The highest bcrypt cost of a password.
  */
 const costMax = 12;
 /**
@@ -22,7 +22,7 @@ const costlyUsersMax = 16;
 const addedHeadersMax = 20;
 /** @limit Sites: size of `skep.http.headers` */
 export const addedHeaderBytesMax = 4 * 1024;
-/** @limit Sites: size of a maintenance page */
+/** The largest maintenance page. */
 const pageBytesMax = 32 * 1024;
 
 /** A fixed value in one of these would damage the answers. */

@@ -5,7 +5,7 @@ import { type Clock } from "../../base/index.ts";
 import type { LogBatch, LogLine, LogReadOptions } from "../../gen/skep/v1/logs.ts";
 import { logLineBytes } from "./logs.ts";
 
-/** @limit Logs and dashboards: lines that a node holds for `--tail` with a filter */
+/** The total size of the lines that a node holds for `--tail` with a filter. */
 const heldBytesMax = 8 * 1024 * 1024;
 /** The size of a message; a single longer line travels alone. */
 const batchBytes = 32 * 1024;

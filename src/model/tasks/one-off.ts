@@ -26,7 +26,7 @@ import { composeOneOffLabel, composeProjectLabel, composeServiceLabel, container
 
 /** The message of a task whose container starts as soon as its client has attached. */
 export const awaitsClientMessage = "waiting for its client";
-/** @limit Requests: time before a `service run` is removed after its client disconnects */
+/** The time before a `service run` is removed after its client disconnects. */
 export const oneOffLeaseMs = 30_000;
 /** @limit Requests: seconds that the command of a removed `service run` has to stop */
 const graceSeconds = 10;

@@ -2,9 +2,9 @@
 
 import type { CreateContainer, LogConfig } from "../../engine/index.ts";
 
-/** @limit Logs and dashboards: megabytes in one log file of a task, by default */
+/** The default size of each of a task's log files. */
 const logFileMegabytes = 20;
-/** @limit Logs and dashboards: log files of a task, by default */
+/** The default number of a task's log files. */
 const logFiles = 3;
 
 /** Whether the result of `withLogBound` depends on the engine's defaults. */

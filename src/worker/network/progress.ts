@@ -3,10 +3,7 @@
 
 import { type Clock, SwarmError } from "../../base/index.ts";
 
-/**
- * A task whose network is not ready after this time is rejected.
- * @limit Networks: timeout for a task's networks to become ready
- */
+/** A task whose network is not ready after this time is rejected. */
 const readyMs = 30_000;
 
 /** `programmed`: the kernel has the changes. `attempted`: a whole round has run, with or without success. */

@@ -21,7 +21,7 @@ const streamsMax = 250;
 const smallHostStreamsMax = 32;
 /** @limit Sites: time for a client to send the headers of a request */
 const headMs = 60_000;
-/** @limit Sites: inactivity timeout during a request; its size and total duration are unlimited */
+/** The inactivity timeout during a request; its size and total duration are unlimited. */
 const silenceMs = 3_600_000;
 /** How long HAProxy waits for one connection to a task. */
 export const connectSeconds = 2;
@@ -29,7 +29,7 @@ export const connectSeconds = 2;
 export const hopSilence = "65m";
 /** The inactivity timeout of a connection to a task after its client has closed; checked at this interval. */
 export const halfClosedMs = 30_000;
-/** @limit Sites: idle timeout of a WebSocket */
+/** The idle timeout of a WebSocket. */
 const tunnelSilenceMs = 24 * 3_600_000;
 /**
  * A load balancer or a CDN in front must close first, or its next request may meet a closed connection. Cloudflare

@@ -8,7 +8,7 @@ import { logTimestamp, slotDetail } from "../../model/index.ts";
 import type { LocalTask } from "../tasks/local-task.ts";
 import type { MakeTaskStep } from "./task-step.ts";
 
-/** @limit Logs and dashboards: retained log lines of a failed task */
+/** The most retained log lines of a failed task. */
 const linesMax = 200;
 /** @limit Logs and dashboards: size of the retained log of a failed task */
 const keptBytesMax = 64 * 1024;

@@ -5,7 +5,7 @@ import type { SessionState } from "../../gen/skep/v1/dispatcher.ts";
 import { deepEqual, parseCopyName } from "../../model/index.ts";
 import type { EngineModules } from "../engine-modules.ts";
 
-/** @limit Volumes: time until a copy with newer writes is protected again after `docker container prune` */
+/** The time until a copy with newer writes is protected again after `docker container prune`. */
 const recheckMs = 30_000;
 
 export class NewerCopies {

@@ -13,7 +13,7 @@ import { backupsOfProject } from "./projects.ts";
 import { pauseText, separatePauseText, skippedTestText, unconfirmedText } from "./words.ts";
 
 const pollMs = 200;
-/** @limit Backups: time that `backup run` waits for an unresponsive leader */
+/** The time that `backup run` waits for an unresponsive leader. */
 const silenceMaxMs = 60_000;
 /** More names would make the address too long. */
 const namesMax = 20;

@@ -16,9 +16,9 @@ import {
 
 /** @limit Requests: timeout for a `service run` container to start, including the pull */
 const startWaitMaxMs = 30 * 60_000;
-/** @limit Requests: timeout for an unschedulable `service run` */
+/** The timeout for an unschedulable `service run`. */
 const blockedMaxMs = 10_000;
-/** @limit Requests: timeout for `service run` to reconnect to its node */
+/** The timeout for `service run` to reconnect to its node. */
 const reattachMaxMs = 2 * 60_000;
 /** Time that `service run` waits to learn whether writes were discarded. */
 const endWaitMaxMs = 10_000;

@@ -5,7 +5,7 @@ import { type CommandContext, verb } from "../../command.ts";
 import { CliError, forEach } from "../../errors.ts";
 import { toggle } from "../../flags/basic.ts";
 
-/** @limit Sites: timeout for all nodes to confirm `skep site maintenance` */
+/** The timeout for all nodes to confirm `skep site maintenance`. */
 const confirmMs = 20_000;
 const pollMs = 200;
 

@@ -32,7 +32,7 @@ import {
   type TargetOptions,
 } from "./restore-from-target.ts";
 
-/** @limit Backups: time that `system restore` waits for the saved host, before it asks whether that server is off */
+/** The time that `system restore` waits for the saved host, before it asks whether that server is off. */
 const savedHostMs = 5_000;
 
 interface Restore extends TargetOptions {

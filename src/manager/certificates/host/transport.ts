@@ -5,7 +5,7 @@ import axios from "axios";
 import { childController } from "../../../base/index.ts";
 import { type Answer, answerOf } from "../answers.ts";
 
-/** @limit Sites: timeout for a request to the CA */
+/** The timeout for a request to the CA. */
 const authorityTimeoutMs = 30_000;
 /** Size of a response from the CA. */
 const authorityAnswerBytesMax = 256 * 1024;

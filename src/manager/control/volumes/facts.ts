@@ -27,7 +27,7 @@ import { formerDirectoryOf } from "./mounts.ts";
 
 /** Timeout for a node to inspect the directories and volumes of a change. */
 const lookTimeoutMs = 8_000;
-/** @limit Volumes: timeout for a node to scan for changed files; a larger directory is assumed to be modified */
+/** The timeout for a node to scan for changed files; a larger directory is assumed to be modified. */
 export const searchTimeoutMs = 14_000;
 
 export class NodeFacts implements DataFacts {

@@ -10,7 +10,7 @@ import {
   usagePeriodMs,
 } from "../../../model/index.ts";
 
-/** @limit Sites: history of requests, in the leader's memory */
+/** How long the leader keeps the history of requests in memory. */
 const historyMs = 3_600_000;
 const stepMs = usagePeriodMs;
 

@@ -18,7 +18,7 @@ import { taskSpecOf, type View } from "../../../store/index.ts";
 import { bySlot, hostname, slotName } from "../names.ts";
 import { maskSecrets } from "./mask.ts";
 
-/** @limit Logs and dashboards: tasks whose output `service explain` shows */
+/** The most tasks whose output `service explain` shows. */
 export const outputTasksMax = 3;
 /** @limit Logs and dashboards: lines of each log and health check in `service explain` */
 export const outputLinesMax = 40;

@@ -34,7 +34,7 @@ import { isCreatedByUpdate, isRollingBack, isUpdating, type ServiceContext } fro
 /**
  * After this long without progress a task of an update has failed. A slot without a running task stops delaying the
  * update, too.
- * @limit Services: timeout for an updated task that makes no progress
+ * The timeout for an updated task that makes no progress.
  */
 export const progressDeadlineMs = 10 * 60_000;
 /**

@@ -17,7 +17,7 @@ import type { SwarmTime } from "./time.ts";
 const seriesPerRequest = 200;
 /** The wait of a read for the other managers' copies. */
 const readWaitMs = 2_000;
-/** @limit History: wait of a demotion for another manager to get the usage */
+/** How long a demotion waits for another manager to get the usage. */
 const handOverWaitMs = 20_000;
 const handOverRetryMs = 500;
 const answerWaitMs = 30_000;

@@ -20,16 +20,13 @@ import { beginSwitch, dropMove, failMove, finishMove, volumesOfMove } from "./ro
 import { waitForTasksStopped } from "./stopped.ts";
 import { blockerTo, needingRoom, pathBlocker } from "./target.ts";
 
-/**
- * How long a node may be away before the move fails. It covers an election, and the restart of a daemon.
- * @limit Volumes: timeout for an unresponsive node during a move
- */
+/** How long a node may be away before the move fails. It covers an election, and the restart of a daemon. */
 const unavailableMaxMs = 10_000;
 /** @limit Volumes: time that a node can be down during a move, while the tasks are still running */
 const downMaxMs = 2 * 60_000;
 /** @limit Volumes: time that a node can be down during the final pass of a move */
 const switchDownMaxMs = 15_000;
-/** @limit Volumes: node outages that one move tolerates */
+/** The most node outages that one move tolerates. */
 const outagesMax = 20;
 const retryMs = 500;
 /** A pass that took longer is repeated before the tasks stop, because they wrote much meanwhile. */

@@ -23,10 +23,7 @@ import type { Order } from "./orders.ts";
 import type { Bytes, PipeEnd } from "./pipes.ts";
 
 const resendMs = 1_000;
-/**
- * A node that answers no order for this long has failed the step.
- * @limit Volumes: timeout for a node to respond during a move, backup or restore
- */
+/** A node that answers no order for this long has failed the step. */
 const responseTimeoutMs = 20_000;
 /**
  * The longest step without a pipe, such as the listing or the flush of a volume.

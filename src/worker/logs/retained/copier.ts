@@ -15,9 +15,9 @@ import type { RetainedFiles } from "./files.ts";
 import { beginningOf, type ContainerLog, linesAndRotation } from "./rotation.ts";
 import { blockBytes, bytesOfLine, isOpen, type Origin, type Segment } from "./segment.ts";
 
-/** @limit Logs and dashboards: time that the removal of a container waits for the copy of its log */
+/** The time that the removal of a container waits for the copy of its log. */
 const removalWaitMs = 5_000;
-/** @limit Logs and dashboards: time that the removal of a container waits for a busy node to begin that copy */
+/** The time that the removal of a container waits for a busy node to begin that copy. */
 const openWaitMs = 60_000;
 /** @limit Logs and dashboards: retained lines of one container */
 const linesMax = 1_000_000;

@@ -24,10 +24,7 @@ import { AttachedContainers } from "./containers.ts";
 import { reconnect } from "./reconnect.ts";
 import { specsOf } from "./report.ts";
 
-/**
- * The longest wait for an address, as in Docker.
- * @limit Networks: timeout for a standalone container to get its address
- */
+/** The longest wait for an address, as in Docker. */
 const addressMs = 20_000;
 /** The longest wait until the leader knows a new container. Its names then come later. */
 const knownMs = 2_000;

@@ -7,7 +7,7 @@ import { previewsIn } from "../../../../store/index.ts";
 import { objectOfStack } from "../../previews/open.ts";
 import type { Reach } from "./reach.ts";
 
-/** @limit Access: previews per stack pattern, without the `previews` grant */
+/** The most previews per stack pattern, without the `previews` grant. */
 const previewsDefault = 10;
 
 /** For the request that makes a preview, and for the removal of a preview that does not exist. */
