@@ -20,6 +20,9 @@ const number = 100;
 /** Ends a boot or a command that hangs. Emulation is about twenty times slower than the processor. */
 const hangsMs = 600_000;
 
+/** The Debian release whose kernel the machine boots: 13 or 12. */
+type Kernel = "trixie" | "bookworm";
+
 export class Machine {
   readonly name = "vm";
   readonly address = `${SUBNET}.${number}`;
@@ -42,9 +45,9 @@ export class Machine {
   }
 
   /** Boots a fresh machine, which lets the laptop in as root. The first call builds the image. */
-  static async start(hosts: Hosts, laptop: Laptop): Promise<Machine> {
+  static async start(hosts: Hosts, laptop: Laptop, kernel: Kernel = "trixie"): Promise<Machine> {
     const machine = new Machine(hosts, laptop);
-    await machine.#assemble(await builtImage());
+    await machine.#assemble(await builtImage(kernel));
     await machine.powerOn();
     return machine;
   }
@@ -143,10 +146,10 @@ export class Machine {
   }
 }
 
-/** The directory of the image, which is built once for each version of its script. */
-async function builtImage(): Promise<string> {
+/** The directory of the image, which is built once for each kernel and each version of its script. */
+async function builtImage(kernel: Kernel): Promise<string> {
   const version = createHash("sha256").update(readFileSync(imageScript)).digest("hex").slice(0, 16);
-  const directory = resolve(".cache/machine", version);
-  if (!existsSync(directory)) await run([imageScript, directory], { timeoutMs: 2 * hangsMs });
+  const directory = resolve(".cache/machine", `${version}-${kernel}`);
+  if (!existsSync(directory)) await run([imageScript, directory, kernel], { timeoutMs: 2 * hangsMs });
   return directory;
 }
