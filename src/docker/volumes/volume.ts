@@ -101,7 +101,7 @@ export interface SwarmVolumeCopy {
     /** The true values may be higher. */
     readonly Partial: boolean;
   };
-  /** Present: the files are in a pool, which has them and the rest of their project. */
+  /** Present: the files are in a pool, which has them and the rest of their project, or they have just left it. */
   readonly Pool?: {
     readonly Name: string;
     /** The disk space of the pool, and the part of it that data and restore points use. */
@@ -111,6 +111,10 @@ export interface SwarmVolumeCopy {
     readonly Points: number;
     readonly Oldest?: string;
     readonly Newest?: string;
+    /** About the part of `Used` that only the pool's restore points take. Absent: it was not measured. */
+    readonly PointsSize?: number;
+    /** Present: the files have left the pool, and their restore points are deleted at this time. */
+    readonly KeptUntil?: string;
   };
 }
 

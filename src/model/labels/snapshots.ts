@@ -3,6 +3,9 @@
 import { defineLabel } from "./label.ts";
 import { oneOfWords } from "./values.ts";
 
+/** @limit Backups: time that a pool keeps the restore points of data that has moved out */
+export const formerPointsKeptMs = 7 * 24 * 3_600_000;
+
 export const snapshotsLabel = defineLabel({
   name: "skep.snapshots",
   grant: "none",

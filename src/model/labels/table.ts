@@ -29,7 +29,7 @@ export * from "./placement.ts";
 export { previewHostNetwork } from "./previews.ts";
 export * from "./site-rules.ts";
 export * from "./sites.ts";
-export { snapshotsLabel } from "./snapshots.ts";
+export { formerPointsKeptMs, snapshotsLabel } from "./snapshots.ts";
 export { backupUnsaved } from "./unsaved.ts";
 
 export const skepLabels: readonly SkepLabel<unknown>[] = [

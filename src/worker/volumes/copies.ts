@@ -70,7 +70,7 @@ interface Modules {
   readonly marks?: VolumeMarks | undefined;
   readonly poolMover?:
     | {
-        readonly pools: Pick<Pools, "obstacle" | "obstacleOf">;
+        readonly pools: Pick<Pools, "obstacle" | "obstacleOf" | "contentOf">;
         statuses(names: readonly string[], listsPoints: boolean, signal: AbortSignal): Promise<Map<string, PoolStatus>>;
       }
     | undefined;
@@ -116,14 +116,16 @@ async function withPools(
   const statuses = await poolMover?.statuses(names, asksPool, signal);
   const found = await find();
   if (!statuses || (statuses.size === 0 && !asksPool)) return found;
-  for (const [name, { fault }] of statuses)
-    if (fault && !found.some((copy) => copy.name === name)) found.push(VolumeCopy.fromPartial({ name }));
+  for (const [name, { fault, keptUntilMs }] of statuses)
+    if (fault && !keptUntilMs && !found.some((copy) => copy.name === name))
+      found.push(VolumeCopy.fromPartial({ name }));
   return Promise.all(
     found.map(async (copy) => {
-      const pool = statuses.get(copy.name);
-      if (!isBindDirectory(copy.name)) return { ...copy, pool };
+      const status = statuses.get(copy.name);
+      const pooled = status?.keptUntilMs ? { ...copy, formerPool: status } : { ...copy, pool: status };
+      if (!isBindDirectory(copy.name)) return pooled;
       const poolObstacle = asksPool && !copy.isFile ? await poolMover?.pools.obstacleOf(copy.name) : undefined;
-      return { ...copy, pool, poolObstacle };
+      return { ...pooled, poolObstacle };
     }),
   );
 }
@@ -217,22 +219,36 @@ export async function resolveLinks(path: string, files: HostFiles | undefined) {
   return facts && { realPath: facts.realPath };
 }
 
-async function withUsage(copies: VolumeCopy[], { files, clock }: Modules, signal: AbortSignal): Promise<VolumeCopy[]> {
+async function withUsage(copies: VolumeCopy[], modules: Modules, signal: AbortSignal): Promise<VolumeCopy[]> {
+  const { files, clock } = modules;
   const limit = childController(signal);
   const timer = clock.after(measureMs, () => limit.abort());
+  const measured = new Map<string, Promise<number | undefined>>();
+  const withPoints = async (status: PoolStatus | undefined): Promise<PoolStatus | undefined> => {
+    const measure = (name: string) => pointsBytesOf(name, modules, limit.signal);
+    return status && { ...status, pointsBytes: await measured.getOrInsertComputed(status.name, measure) };
+  };
   try {
     return await Promise.all(
       copies.map(async (copy) => {
         const path = (await isMountHidden(copy, files)) ? undefined : hostPathOf(copy);
         const usage = path === undefined ? undefined : await files?.measure(path, limit.signal);
         const idleMs = usage?.lastWrite && Math.max(0, Math.floor(clock.now() - millis(usage.lastWrite)));
-        return { ...copy, usage: usage && { ...usage, idleMs } };
+        const pools = { pool: await withPoints(copy.pool), formerPool: await withPoints(copy.formerPool) };
+        return { ...copy, ...pools, usage: usage && { ...usage, idleMs } };
       }),
     );
   } finally {
     timer.cancel();
     limit.abort();
   }
+}
+
+/** Btrfs counts a snapshot's own blocks only with quotas, which slow it down. So this subtracts the present files. */
+async function pointsBytesOf(pool: string, { files, poolMover }: Modules, signal: AbortSignal) {
+  const content = poolMover?.pools.contentOf(pool);
+  const live = content && (await files?.measure(content.live, signal));
+  return content && live && !live.isPartial ? Math.max(0, content.bytes - (live.diskBytes ?? live.bytes)) : undefined;
 }
 
 /** An engine with a mount namespace of its own mounts a volume's device where this daemon sees an empty directory. */

@@ -7,6 +7,7 @@ import childProcess, { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { openLog } from "../../../src/base/host/index.ts";
+import { formerPointsKeptMs } from "../../../src/model/index.ts";
 import { HostPools, HostVolumeFiles } from "../../../src/worker/host/index.ts";
 
 const [root = "", ...names] = process.argv.slice(2);
@@ -40,11 +41,13 @@ intercept(childProcess, ["spawn"], fail, (args) => /btrfs|mount\.sh|pool\.img|-d
 syncBuiltinESMExports();
 
 const path = `${root}/volume/_data`;
-const move = (pool: string) => async (pools: HostPools) => {
-  await pools.copy({ id: "rows", path, pool, moveId: "m" }, signal, 1e9);
-  await pools.switch("rows", () => Promise.resolve(), signal);
-  await pools.discard("rows", "m");
-};
+const move =
+  (pool: string, keepsPoints = false) =>
+  async (pools: HostPools) => {
+    await pools.copy({ id: "rows", path, pool, moveId: "m" }, signal, 1e9);
+    await pools.switch("rows", () => Promise.resolve(), signal, keepsPoints);
+    await pools.discard("rows", "m");
+  };
 const open = () =>
   HostPools.open(`${root}/pools`, new HostVolumeFiles(`${root}/notes`, () => Promise.reject(new Error())), log);
 const filesAt = (directory: string): string =>
@@ -56,9 +59,25 @@ const fill = (directory: string, text: string): string => {
 const old = fill("old", "old");
 const restored = fill("restored", "restored");
 
-const operations: Record<string, { run: (pools: HostPools) => Promise<unknown>; check: () => void }> = {
+interface Operation {
+  readonly prepare?: (pools: HostPools) => Promise<unknown>;
+  readonly run: (pools: HostPools) => Promise<unknown>;
+  readonly check: (pools: HostPools) => unknown;
+}
+
+const operations: Record<string, Operation> = {
   in: { run: move("shop"), check: () => assert.equal(filesAt(path), old) },
-  out: { run: move(""), check: () => assert.equal(filesAt(path), old) },
+  out: {
+    prepare: (pools) => pools.takePoint("shop", "deploy", (take) => take()),
+    run: move("", true),
+    async check(pools) {
+      assert.equal(filesAt(path), old);
+      await pools.expireFormer(Date.now() + formerPointsKeptMs - 3_600_000);
+      const [point] = (await pools.status("rows", true))?.points ?? [];
+      assert.equal(await pools.withPoint("rows", point?.id ?? "", async (saved) => filesAt(saved)), old);
+      await pools.expireFormer(Date.now() + formerPointsKeptMs);
+    },
+  },
   restore: {
     async run(pools) {
       await pools.stage("rows", `${root}/restored`, "r", signal);
@@ -74,13 +93,14 @@ const operations: Record<string, { run: (pools: HostPools) => Promise<unknown>; 
 };
 
 for (const name of names) {
-  const { run, check } = operations[name] ?? assert.fail(name);
+  const { prepare, run, check } = operations[name] ?? assert.fail(name);
   for (let left = 0; ; left++) {
     sh(
       "! mountpoint -q pools/shop/mnt || umount pools/shop/mnt; rm -rf pools volume aside notes; mkdir volume; cp -a old volume/_data",
     );
     const first = await open();
     if (name !== "in") await move("shop")(first);
+    await prepare?.(first);
     const { promise: died, resolve } = Promise.withResolvers<"crashed">();
     const running = life.run({ left, die: () => resolve("crashed") }, () => run(first));
     const hasCrashed = (await Promise.race([died, running])) === "crashed";
@@ -91,8 +111,8 @@ for (const name of names) {
     const second = await open();
     for (const id of ["rows", "aside"]) await second.repair(id);
     await second.ready;
+    await check(second);
     second.close();
-    check();
     assert.equal(sh("ls volume 2>/dev/null | grep -vx _data || :"), "", `remains after ${left} changes of ${name}`);
     assert.equal(
       fs.existsSync(`${root}/pools/shop/pool.img`),

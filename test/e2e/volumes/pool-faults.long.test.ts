@@ -3,7 +3,7 @@
 import { resolve } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { needs } from "../../support/programs.ts";
-import { busybox, type Host, type Hosts, startHosts } from "../support/index.ts";
+import { busybox, type Hosts, startHosts } from "../support/index.ts";
 import { onRealHosts } from "../support/on-real-hosts.ts";
 import { PooledProject, startOwnSwarm } from "../support/pooled-project.ts";
 import { cgroupOf } from "../support/run-directory.ts";
@@ -37,44 +37,24 @@ onRealHosts(...needs(["btrfs", "rsync", "mkfs.ext4", "systemd"], "pools with fau
     expect(stdout).toMatch(/^in \d\d\nout \d\d\nrestore \d+\nremove \d+\n$/);
   });
 
-  test.concurrent("a move goes on after the daemon, the engine or the host has died", async () => {
-    const shop = new PooledProject(hosts.host(1), "shop");
-    const deaths: Record<string, (host: Host) => Promise<unknown>> = {
-      daemon: (host) => host.killDaemon().then(() => host.startDaemon()),
-      engine: (host) => host.killEngine().then(() => host.startEngine()),
-      async host(host) {
-        await host.shutDown("power cut");
-        await host.powerOn();
-        await PooledProject.mountSrv(host);
-        await host.startEngine();
-        await host.startDaemon();
-      },
-    };
-    await shop.up("off", { restart: "always" });
-    await shop.sh(`cd ${shop.volumePath}; head -c 70M /dev/urandom > big; md5sum big > /srv/shop/sums`);
-    // The volume moves after the directory, so the group is half moved when its manifest shows this.
-    const rounds = [
-      ["host", "local", `grep -qs '"entering"' ${shop.pool}/pool.json`],
-      ["daemon", "off", `grep -qs '"copying"' ${shop.pool}/pool.json`],
-      ["engine", "local", `[ -e ${shop.pool}/mnt/live/shop_rows/tree/big ]`],
-      ["host", "off", `[ -e ${shop.volumePath}.skep-pool/tree/big ]`],
-    ] as const;
-    for (const [victim, label, moment] of rounds) {
-      const count = await shop.count();
-      await shop.write(label, { restart: "always" });
-      await shop.skep("compose up -d");
-      await shop.sh(`until ${moment}; do sleep 0.01; done`);
-      await deaths[victim]?.(shop.host);
-      await shop.until(
-        `the data has moved after the ${victim} died`,
-        async () => (await shop.links()) === (label === "off" ? 0 : 2),
-      );
-      expect(await shop.count()).toBeGreaterThan(count);
-      await shop.sh(`cd ${shop.volumePath}; md5sum -c /srv/shop/sums`);
-    }
+  /** Writes from a task, as fast as it can. */
+  const burst = (shop: PooledProject, name: string, mebibytes: number, flags = "conv=fsync") =>
+    shop.skep(`compose exec -T app dd if=/dev/zero of=/d/${name} bs=1M count=${mebibytes} ${flags}`);
+  const isAllocated = async ({ pool, host }: PooledProject) => {
+    const [length = 0, blocks = 0] = (await host.exec(["stat", "-c", "%s %b", `${pool}/pool.img`])).stdout.split(" ");
+    return Number(blocks) * 512 >= Number(length);
+  };
+
+  test.concurrent.each(["conv=fsync", "oflag=direct"])("the smallest pool takes a burst with %s", async (flags) => {
+    const shop = new PooledProject(hosts.host(1), flags.slice(0, 4));
+    await shop.up("local", { volumes: ["rows:/d"] });
+    await shop.untilPooled(1);
+    console.info(await burst(shop, "big", 1_500, flags));
+    expect(await isAllocated(shop)).toBe(true);
+    await shop.skep("compose down -v");
   });
 
-  test.concurrent("a pool grows with its data, and gives up its restore points when the disk is full", async () => {
+  test.concurrent("on a full disk, restore points give way to a burst, and then the lack of space is a problem", async () => {
     const shop = new PooledProject(hosts.host(2), "full");
     const dataDirectory = shop.host.daemon.dataDirectory;
     const doctor = await shop.host.skep(["doctor", "--snapshots", "--data-dir", dataDirectory], {
@@ -84,22 +64,16 @@ onRealHosts(...needs(["btrfs", "rsync", "mkfs.ext4", "systemd"], "pools with fau
     expect(doctor.stdout).toMatch(/snapshots +ok +a commit takes [\d.]+ ms in a pool/);
     await shop.up("local");
     await shop.untilPooled();
-    const write = (name: string, times: number) =>
-      shop.sh(
-        `for n in $(seq 0 ${times - 1}); do dd if=/dev/zero of=${shop.volumePath}/${name} bs=10M count=1 seek=$n conv=notrunc status=none; sleep 0.1; done`,
-      );
-    await write("a", 50);
-    const points = () => shop.sh(`ls ${shop.pool}/mnt/points/*/full_rows/data/a 2>/dev/null | wc -l`);
-    await shop.until("a restore point has the file", async () => (await points()) !== "0");
+    await burst(shop, "a", 500);
+    const pointsWithFile = () => shop.sh(`ls ${shop.pool}/mnt/points/*/full_rows/data/a 2>/dev/null || :`);
+    await shop.until("a restore point has the file", pointsWithFile);
     await shop.sh(`fstrim ${shop.pool}/mnt || :; rm ${shop.volumePath}/a`);
     // Both files together do not fit.
-    await write("b", 70);
-    expect(await shop.sh(`ls ${shop.pool}/mnt/points/*/full_rows/data/a 2>/dev/null || :`)).toBe("");
-    const [length = 0, allocated = 0] = (await shop.sh(`stat -c '%s %b' ${shop.pool}/pool.img`)).split(" ").map(Number);
-    expect(allocated * 512).toBeGreaterThanOrEqual(length);
+    await burst(shop, "b", 700);
+    expect([await pointsWithFile(), await isAllocated(shop)]).toEqual(["", true]);
     await shop.count();
 
-    await write("c", 15);
+    await burst(shop, "c", 150);
     await shop.until("the lack of space is a problem", async () =>
       (await shop.host.skep(["system", "status"], { mayFail: true })).stdout.includes("running out of space"),
     );

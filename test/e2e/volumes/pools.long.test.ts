@@ -37,13 +37,13 @@ onRealHosts(...needs(["btrfs", "restic", "rclone", "rsync", "git"], "pools", { t
         await shop.untilPooled();
         expect(await shop.skep("compose up -d --wait")).not.toContain("WARNING");
         expect(await shop.containerId()).toBe(first);
-        expect(await shop.sh(`stat -c '%s %a' ${shop.pool}/pool.img`)).toBe(`${256 * 2 ** 20} 600`);
+        expect(await shop.sh(`stat -c '%s %a' ${shop.pool}/pool.img`)).toBe(`${384 * 2 ** 20} 600`);
         // Only root reaches a volume, also in a pool.
         await expect(
           shop.sh(`setpriv --reuid 1000 --regid 1000 --clear-groups ls ${shop.pool}/mnt/live/fresh_rows/data`),
         ).rejects.toThrow("denied");
         expect(await shop.skep("compose run --rm -T app head -n 1 /d/log")).toMatch(/^1$/m);
-        expect(await shop.skep("volume ls")).toMatch(/RESTORE POINTS +POOL[^]*fresh_rows .* of 268MB/);
+        expect(await shop.skep("volume ls")).toMatch(/RESTORE POINTS +POOL[^]*fresh_rows .* of 403MB/);
 
         const count = await shop.count();
         await shop.skep("compose down");
@@ -94,7 +94,7 @@ onRealHosts(...needs(["btrfs", "restic", "rclone", "rsync", "git"], "pools", { t
         expect(await shop.containerId()).toBe(pooled);
 
         await shop.up("off", {}, { reader });
-        await shop.until("the pool is gone", () => shop.sh(`[ ! -e ${shop.pool} ] && echo gone`));
+        await shop.until("the pool has no files", async () => (await shop.sh(`ls ${shop.pool}/mnt/live`)) === "");
         expect([await shop.links(), await describe()]).toEqual([0, before]);
         await shop.count();
         expect(await shop.sh(`ls . files ${shop.volumePath}/..`)).not.toContain("skep-pool");
@@ -158,6 +158,47 @@ onRealHosts(...needs(["btrfs", "restic", "rclone", "rsync", "git"], "pools", { t
         expect(await read()).toBe("0\n0");
         await shop.count();
         await shop.skep("compose down");
+      });
+
+      test("a bad release that drops the label is undone with its data", async () => {
+        const shop = projectOf("dropped");
+        const withStep = (price: number) => ({
+          volumes: ["rows:/d"],
+          pre_start: [{ command: ["sh", "-c", `echo ${price} > /d/price`] }],
+        });
+        const isLink = async () => (await shop.sh(`find ${shop.volumePath} -maxdepth 0 -type l`)) !== "";
+        const inspect = async () => JSON.parse(await shop.skep("volume inspect dropped_rows"))[0].Copies[0].Pool;
+        await shop.up("local", withStep(7));
+        await shop.untilPooled(1);
+        await shop.sh(`head -c 30M /dev/urandom > ${shop.volumePath}/big`);
+        expect(await shop.up("off", withStep(0))).toMatch(/dropped_rows moves out of its pool.*after 7 days/);
+        await shop.until("the data has moved out", async () => (await inspect()).KeptUntil);
+        expect([await isLink(), await shop.sh(`cat ${shop.volumePath}/price`)]).toEqual([false, "0"]);
+        await shop.until("the points take the file's space", async () => (await inspect()).PointsSize > 30 * 2 ** 20);
+        expect(await shop.skep("volume ls")).toMatch(
+          /dropped_rows .* \d+ \(3\d\.?\d*MB\) +moved out; 403MB kept until/,
+        );
+
+        await shop.skep("stack rollback --data --yes dropped");
+        expect(await shop.sh(`cat ${shop.volumePath}/price`)).toBe("7");
+        await shop.until("the data is in its pool again", isLink);
+        await shop.count();
+        await shop.up("off", withStep(7));
+        await shop.until("the data has moved out again", async () => (await inspect()).KeptUntil);
+        await shop.skep("compose down -v");
+        await shop.sh(`[ ! -e ${shop.pool} ]`);
+      });
+
+      test("a preview has a pool of its own, which goes when it expires", async () => {
+        const shop = projectOf("preview");
+        await shop.write("local", { volumes: ["rows:/d"] });
+        const deploy = (time: string) => shop.skep(`compose up -d --wait --expires ${time}`);
+        await deploy("1h");
+        await shop.untilPooled(1);
+        await shop.count();
+        await deploy("5s");
+        await shop.until("the pool is gone", () => shop.sh(`[ ! -e ${shop.pool} ] && echo gone`));
+        expect(await shop.skep("volume ls")).not.toContain("preview_rows");
       });
 
       test("what a pool cannot hold is refused before any change", async () => {

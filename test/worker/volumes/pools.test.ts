@@ -10,7 +10,14 @@ import {
   pointName,
 } from "../../../src/worker/volumes/pools/points.ts";
 import { type MemberFacts, nextRepair, type Phase, type Repair } from "../../../src/worker/volumes/pools/repairs.ts";
-import { nextSpaceStep, sizeFor } from "../../../src/worker/volumes/pools/space.ts";
+import {
+  forecast,
+  hasRoom,
+  nextLookMs,
+  nextSpaceStep,
+  type Space,
+  sizeFor,
+} from "../../../src/worker/volumes/pools/space.ts";
 
 /** Each place holds a version of the files. `partial` is an unfinished copy. */
 interface Disk {
@@ -134,8 +141,8 @@ describe("space", () => {
       };
     });
 
-  test("a dozen small files get 256 MiB, and more data half as much again", () => {
-    expect([sizeFor(12 * mebibyte), sizeFor(10_240 * mebibyte)]).toEqual([256 * mebibyte, 15_360 * mebibyte]);
+  test("a dozen small files get 384 MiB, and more data half as much again", () => {
+    expect([sizeFor(12 * mebibyte), sizeFor(10_240 * mebibyte)]).toEqual([384 * mebibyte, 15_360 * mebibyte]);
   });
 
   test("a pool never shrinks, never fills its disk, and is never full while it has a restore point", async () => {
@@ -150,6 +157,53 @@ describe("space", () => {
         if (facts.usedBytes > 0.75 * facts.sizeBytes) expect(step).not.toBe("fine");
       }),
     );
+  });
+
+  /** Writes at each pace for its time, and returns the pool's least free space and its last size. A growth takes `growthMs`. */
+  function write(start: Space, paces: readonly { bytesPerMs: number; ms: number }[], growthMs: number) {
+    const added = paces.flatMap(({ bytesPerMs, ms }) => Array<number>(ms).fill(bytesPerMs));
+    const disk = { diskBytes: 2 ** 50, diskFreeBytes: 2 ** 49, hasPoints: true };
+    let { sizeBytes, usedBytes } = start;
+    let leastBytes = sizeBytes;
+    for (let comingBytes = 0, afterMs = nextLookMs(start), grown = sizeBytes; added.length > 0;) {
+      afterMs = Math.ceil(afterMs);
+      const addedBytes = added.splice(0, afterMs).reduce((sum, each) => sum + each);
+      usedBytes += addedBytes;
+      leastBytes = Math.min(leastBytes, sizeBytes - usedBytes);
+      sizeBytes = grown;
+      comingBytes = forecast(comingBytes, { addedBytes, afterMs, growthMs });
+      const step = nextSpaceStep({ sizeBytes, usedBytes, comingBytes, ...disk });
+      if (typeof step === "number") grown = step;
+      afterMs = typeof step === "number" ? growthMs : nextLookMs({ sizeBytes, usedBytes });
+    }
+    return { leastBytes, sizeBytes };
+  }
+
+  test.each([
+    [1_000, 120],
+    [250, 900],
+  ])("a writer of up to %d MB/s never fills a pool whose growth takes %d ms", async (megabytesMax, growthMs) => {
+    const pace = fc.record({
+      bytesPerMs: fc.constantFrom(0, 0.01, 0.1, 0.5, 1).map((part) => part * megabytesMax * 1_000),
+      ms: fc.integer({ min: 1, max: 2_000 }),
+    });
+    const starts = fc
+      .tuple(fc.integer({ min: 0, max: 2_000 }), share)
+      .map(([data, used]) => ({ sizeBytes: sizeFor(data * mebibyte), usedBytes: (data * mebibyte * used) / 85 }))
+      .filter((start) => hasRoom({ ...start, comingBytes: 0 }));
+    await fc.assert(
+      fc.property(starts, fc.array(pace, { maxLength: 5 }), (start, paces) => {
+        expect(write(start, paces, growthMs).leastBytes).toBeGreaterThan(0);
+      }),
+    );
+  });
+
+  test("a single upload of 50 MB leaves a small pool small", () => {
+    const paces = [
+      { bytesPerMs: 1e6, ms: 50 },
+      { bytesPerMs: 0, ms: 5_000 },
+    ];
+    expect(write({ sizeBytes: sizeFor(0), usedBytes: 12e6 }, paces, 100).sizeBytes).toBe(512 * mebibyte);
   });
 
   test("restore points do not take the last fifth of a disk", () => {

@@ -66,6 +66,17 @@ function volumeRows(volume: SwarmVolume): readonly Line[] {
     .map((copy) => ({ volume, copy }));
 }
 
+type Pool = NonNullable<SwarmVolumeCopy["Pool"]>;
+
+function pointsText({ Points, PointsSize }: Pool): string {
+  return Points > 0 && PointsSize !== undefined ? `${Points} (${humanSize(PointsSize)})` : String(Points);
+}
+
+function poolText({ Used, Size, KeptUntil }: Pool): string {
+  if (KeptUntil) return `moved out; ${humanSize(Size)} kept until ${KeptUntil.slice(0, 10)}`;
+  return `${humanSize(Used)} of ${humanSize(Size)}`;
+}
+
 function listing(nowMs: number, hasPools: boolean): Listing<Line> {
   return {
     typeName: "*formatter.volumeContext",
@@ -94,8 +105,8 @@ function listing(nowMs: number, hasPools: boolean): Listing<Line> {
       State: () => stateText(volume, copy),
       Size: () => copySizeText(copy),
       LastWrite: () => lastWriteText(copy, nowMs),
-      Points: () => (copy.Pool ? String(copy.Pool.Points) : ""),
-      Pool: () => (copy.Pool ? `${humanSize(copy.Pool.Used)} of ${humanSize(copy.Pool.Size)}` : ""),
+      Points: () => (copy.Pool ? pointsText(copy.Pool) : ""),
+      Pool: () => (copy.Pool ? poolText(copy.Pool) : ""),
       Users: () => usersText(volume, copy).join(","),
       Error: () => errorText(volume, copy),
       Labels: () =>

@@ -128,7 +128,11 @@ export interface VolumeCopy {
     | PoolStatus
     | undefined;
   /** For `asks_pool`: why this directory cannot move into a pool. */
-  readonly poolObstacle?: string | undefined;
+  readonly poolObstacle?:
+    | string
+    | undefined;
+  /** Present: the files have left this pool, which still has their restore points. */
+  readonly formerPool?: PoolStatus | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -154,6 +158,12 @@ export interface PoolStatus {
   /** The restore points that have this copy, the oldest first. Without `asks_pool`, only the oldest and the newest. */
   readonly points: readonly PoolPoint[];
   readonly pointCount: number;
+  /** Only for a former pool: when its restore points go, by the node's clock. */
+  readonly keptUntilMs?:
+    | number
+    | undefined;
+  /** For `measure`: about the part of `used_bytes` that only the pool's restore points take. Absent: unknown. */
+  readonly pointsBytes?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -558,6 +568,7 @@ function createBaseVolumeCopy(): VolumeCopy {
     diskStamp: undefined,
     pool: undefined,
     poolObstacle: undefined,
+    formerPool: undefined,
   };
 }
 
@@ -625,6 +636,9 @@ export const VolumeCopy = {
     }
     if (message.poolObstacle !== undefined) {
       writer.uint32(11210).string(message.poolObstacle);
+    }
+    if (message.formerPool !== undefined) {
+      PoolStatus.encode(message.formerPool, writer.uint32(11218).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -790,6 +804,13 @@ export const VolumeCopy = {
 
           message.poolObstacle = reader.string();
           continue;
+        case 1402:
+          if (tag !== 11218) {
+            break;
+          }
+
+          message.formerPool = PoolStatus.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -842,6 +863,9 @@ export const VolumeCopy = {
       ? PoolStatus.fromPartial(object.pool)
       : undefined;
     message.poolObstacle = object.poolObstacle ?? undefined;
+    message.formerPool = (object.formerPool !== undefined && object.formerPool !== null)
+      ? PoolStatus.fromPartial(object.formerPool)
+      : undefined;
     return message;
   },
 };
@@ -963,7 +987,16 @@ export const VolumeCopy_LabelsEntry = {
 };
 
 function createBasePoolStatus(): PoolStatus {
-  return { name: "", sizeBytes: 0, usedBytes: 0, fault: "", points: [], pointCount: 0 };
+  return {
+    name: "",
+    sizeBytes: 0,
+    usedBytes: 0,
+    fault: "",
+    points: [],
+    pointCount: 0,
+    keptUntilMs: undefined,
+    pointsBytes: undefined,
+  };
 }
 
 export const PoolStatus = {
@@ -985,6 +1018,12 @@ export const PoolStatus = {
     }
     if (message.pointCount !== 0) {
       writer.uint32(48).uint64(message.pointCount);
+    }
+    if (message.keptUntilMs !== undefined) {
+      writer.uint32(56).uint64(message.keptUntilMs);
+    }
+    if (message.pointsBytes !== undefined) {
+      writer.uint32(64).uint64(message.pointsBytes);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1039,6 +1078,20 @@ export const PoolStatus = {
 
           message.pointCount = longToNumber(reader.uint64() as Long);
           continue;
+        case 7:
+          if (tag !== 56) {
+            break;
+          }
+
+          message.keptUntilMs = longToNumber(reader.uint64() as Long);
+          continue;
+        case 8:
+          if (tag !== 64) {
+            break;
+          }
+
+          message.pointsBytes = longToNumber(reader.uint64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1060,6 +1113,8 @@ export const PoolStatus = {
     message.fault = object.fault ?? "";
     message.points = object.points?.map((e) => PoolPoint.fromPartial(e)) || [];
     message.pointCount = object.pointCount ?? 0;
+    message.keptUntilMs = object.keptUntilMs ?? undefined;
+    message.pointsBytes = object.pointsBytes ?? undefined;
     return message;
   },
 };

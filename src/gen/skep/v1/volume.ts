@@ -134,7 +134,7 @@ export interface Volume {
   readonly restoredHostnames?:
     | RestoredHostnames
     | undefined;
-  /** Present: the data belongs in a pool, or has yet to leave one. */
+  /** Present: the data belongs in a pool, has yet to leave one, or has restore points in one that it has left. */
   readonly pool?: VolumePool | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }

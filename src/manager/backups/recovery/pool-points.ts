@@ -47,7 +47,8 @@ export class PoolPoints {
     if (!row?.home || !row.pool) return [];
     const [answer] = await volumes.list({ names: [volume], nodeIds: [row.home], asksPool: true, isBrief: true });
     const copy = answer?.copies?.find(({ name }) => name === volume);
-    if (!answer || !copy?.pool) return [];
+    const pool = copy?.pool ?? copy?.formerPool;
+    if (!answer || !copy || !pool) return [];
     const common = {
       kind: "files",
       generation: 0,
@@ -58,7 +59,7 @@ export class PoolPoints {
       bytes: 0,
     } as const;
     const place = { hostname: nodeName(answer.node), poolNodeId: row.home, labels: copy.labels };
-    return copy.pool.points.map(({ id, timeMs }) => ({ ...common, ...place, id, timeMs }));
+    return pool.points.map(({ id, timeMs }) => ({ ...common, ...place, id, timeMs }));
   }
 
   /** Without `snapshotId`, the source is the set-aside copy `volume`. `labels`: those of a new volume. */

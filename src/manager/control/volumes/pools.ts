@@ -8,10 +8,12 @@ import {
   dataName,
   dataPolicy,
   dataUsesOf,
+  formerPointsKeptMs,
   groupKeyOf,
   hasOneSlot,
   isBindDirectory,
   isBlankDirectory,
+  isJob,
   isResponsive,
   isWithin,
   nodeName,
@@ -19,7 +21,7 @@ import {
   snapshotsLabel,
   writtenDataOf,
 } from "../../../model/index.ts";
-import { allowsNode, hasFirmHome, hasPoolLabel, specOf, type View } from "../../../store/index.ts";
+import { allowsNode, hasFirmHome, hasPoolLabel, isInPool, specOf, type View } from "../../../store/index.ts";
 import type { NodeFacts } from "./facts.ts";
 
 const withoutLabel = `remove the label ${snapshotsLabel.name}`;
@@ -43,6 +45,7 @@ export function poolFindings(view: View, change: DataChange, facts: NodeFacts): 
       ...obstacles(view, id, spec, facts).filter(({ remedies }) => remedies || before.length > 0),
       ...homeless(view, id, spec, facts),
     ]),
+    ...[...known].flatMap(([id, spec]) => (wanted.has(id) ? [] : departure(view, id, spec, after))),
   ].filter((finding, at, all) => all.findIndex(({ text }) => text === finding.text) === at);
 }
 
@@ -78,7 +81,7 @@ function hiddenLinks(
     newLinks.length > 0
       ? [...view.table("service").all()].flatMap((each) => (replaced.has(each.name) ? [] : specOf(view, each)))
       : [];
-  const stored = [...view.table("volume").by("pool", "any")].map(({ id }) => id);
+  const stored = [...view.table("volume").by("pool", "any")].flatMap(({ id, pool }) => (pool?.nodeId ? id : []));
   const pairs = [
     ...[...after, ...staying, ...others].flatMap(pathsOf).flatMap((outer) => newLinks.map((link) => ({ outer, link }))),
     ...fresh.flatMap((outer) => [...wanted, ...stored].map((link) => ({ outer, link }))),
@@ -127,6 +130,20 @@ function obstacles(view: View, id: string, spec: ServiceSpec, facts: NodeFacts):
       text: `${id} moves into a pool after this change, which stops its tasks briefly. ${copy.mountpoint} then is a symlink, so a backup script on ${name} must follow it`,
     };
   });
+}
+
+/** Data whose services are removed stays in its pool. */
+function departure(
+  view: View,
+  id: string,
+  writer: ServiceSpec,
+  after: readonly ServiceSpec[],
+): readonly ChangeFinding[] {
+  const isWritten = after.some((spec) => !isJob(spec) && writtenDataOf(spec).some((use) => use.id === id));
+  if (!isWritten || !isInPool(view.table("volume").get(id))) return [];
+  const days = formerPointsKeptMs / 86_400_000;
+  const text = `without the label ${snapshotsLabel.name}, ${id} moves out of its pool after this change, which stops its tasks briefly. It gets no more restore points, and the existing ones are deleted after ${days} days`;
+  return [{ service: nameOf(writer), text }];
 }
 
 /** Only data with a home moves into a pool, and the label must not seem to cover other data. */

@@ -107,7 +107,7 @@ function extraCopyRole({ nodeId, copy }: FoundCopy, row: Volume | undefined, isB
 }
 
 function encodeCopy({ copy, presence }: FoundCopy, node: VolumeNode, role: CopyRole): SwarmVolumeCopy {
-  const { usage, pool } = copy;
+  const { usage, formerPool, pool = formerPool } = copy;
   const [oldest, newest] = [pool?.points[0], pool?.points.at(-1)].map(
     (each) => each && new Date(each.timeMs).toISOString(),
   );
@@ -129,6 +129,8 @@ function encodeCopy({ copy, presence }: FoundCopy, node: VolumeNode, role: CopyR
         Used: pool.usedBytes,
         Points: pool.pointCount,
         ...(oldest && newest && { Oldest: oldest, Newest: newest }),
+        ...(pool.pointsBytes !== undefined && { PointsSize: pool.pointsBytes }),
+        ...(pool.keptUntilMs && { KeptUntil: new Date(pool.keptUntilMs).toISOString() }),
       },
     }),
     ...(usage && {

@@ -210,7 +210,7 @@ function moveOf(plan: PoolPlan, copy: VolumeCopy | undefined): Move | undefined 
 }
 
 function recordOf(plan: PoolPlan, copy: VolumeCopy | undefined, failure: string | undefined): VolumePool | undefined {
-  const name = copy?.pool?.name || plan.pool;
+  const name = copy?.pool?.name || plan.pool || copy?.formerPool?.name;
   // Data that the home has lost may return with its pool.
   if (!name) return copy || !isCopyLost(plan.row) ? undefined : plan.row.pool;
   const obstacle = plan.obstacle && `it cannot move into its pool: ${plan.obstacle}`;

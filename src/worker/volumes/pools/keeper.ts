@@ -36,7 +36,9 @@ export class PoolKeeper {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    await Promise.all([this.#takePoints(signal), this.#moveAsidesOut(signal)]);
+    const { mover, quiescer } = this.#modules;
+    mover.pools.pauseWriters = (pool, until) => quiescer.run(this.#volumesOf(pool), Quiesce.PAUSE, () => until, signal);
+    await Promise.all([this.#takePoints(signal), this.#moveAsidesOut(signal), this.#expireFormer(signal)]);
   }
 
   /** Pauses the writers of the whole pool for the snapshot, so that every row has the file that was written before it. */
@@ -86,6 +88,15 @@ export class PoolKeeper {
       if (!signal.aborted) log.warn("taking a restore point failed", { pool, error: messageOf(error) });
     }
     return true;
+  }
+
+  async #expireFormer(signal: AbortSignal): Promise<void> {
+    const { mover, clock } = this.#modules;
+    for (;;) {
+      await sleep(clock, periodMs, signal);
+      // The next round tries again.
+      await mover.pools.expireFormer(clock.now()).catch(() => undefined);
+    }
   }
 
   /** A set-aside copy becomes an ordinary volume or directory, which a user can move, mount or delete. */

@@ -55,7 +55,7 @@ export class PoolMover {
   /** Repairs the members among `names`, and returns their states. Without names, it only reports all volumes. */
   async statuses(names: readonly string[], listsPoints: boolean, signal: AbortSignal) {
     const found = new Map<string, PoolStatus>();
-    for (const { id } of this.pools.members) {
+    for (const id of new Set([...this.pools.members.map((each) => each.id), ...this.pools.former])) {
       if (names.length > 0 ? !names.includes(id) : isBindDirectory(id)) continue;
       if (names.length > 0) await this.repair([id], signal).catch(() => undefined);
       const status = await this.pools.status(id, listsPoints);
@@ -116,13 +116,13 @@ export class PoolMover {
     return this.pools.copy({ ...member, pool, moveId }, signal, bytesMax);
   }
 
-  async switch(id: string, signal: AbortSignal): Promise<void> {
+  async switch(id: string, signal: AbortSignal, keepsPoints = false): Promise<void> {
     const { syncedDirectories, files } = this.#modules;
     const realPath = async () => (await resolveLinks(id, files))?.realPath ?? id;
     const work = async (): Promise<void> => {
       const member = await this.#describe(id, signal);
       const state = isBindDirectory(id) && (await syncedDirectories?.exportState?.(await realPath()));
-      await this.pools.switch(id, () => this.#requireIdle(member, signal), signal);
+      await this.pools.switch(id, () => this.#requireIdle(member, signal), signal, keepsPoints);
       if (state) await syncedDirectories?.importState?.(await realPath(), await realPath(), state);
     };
     const end = work();

@@ -23,22 +23,34 @@ export interface PoolMember {
 /** What a transfer changes. An empty `pool` moves the member out. */
 export type PoolMove = PoolMember & { readonly moveId: string };
 
+export type PauseWriters = (pool: string, until: Promise<void>) => Promise<unknown>;
+
 export interface Pools {
+  /** Set by the keeper, for a pool that could fill while its restore points give way. */
+  pauseWriters?: PauseWriters | undefined;
   /** Those whose files are in a pool, or may be after a crash. */
   readonly members: readonly PoolMember[];
+  /** The ids of the data that has moved out, and whose restore points are still kept. */
+  readonly former: readonly string[];
+  expireFormer(nowMs: number): Promise<void>;
   /** Why this host cannot make a pool, or "". */
   obstacle(): Promise<string>;
   /** Why a directory cannot move into a pool, or "". */
   obstacleOf(path: string): Promise<string>;
   /** Mounts the member's pool, and restores its symlink. Throws unless a container may start on it. */
   repair(id: string): Promise<void>;
-  /** Undefined: the data is not in a pool. */
+  /** Undefined: the data is neither in a pool nor a former member. */
   status(id: string, listsPoints: boolean): Promise<PoolStatus | undefined>;
+  /** The directory of a mounted pool's present files, and the bytes that they and the restore points take together. */
+  contentOf(pool: string): { readonly live: string; readonly bytes: number } | undefined;
 
   /** Copies the files while containers may write them. False: they take more than `bytesMax`, and were not copied. */
   copy(move: PoolMove, signal: AbortSignal, bytesMax?: number): Promise<boolean>;
-  /** Copies the rest, and gives the copy the member's path unless `requireIdle` throws. */
-  switch(id: string, requireIdle: () => Promise<void>, signal: AbortSignal): Promise<void>;
+  /**
+   * Copies the rest, and gives the copy the member's path unless `requireIdle` throws. With `keepsPoints`, a member that
+   * moves out becomes a former one.
+   */
+  switch(id: string, requireIdle: () => Promise<void>, signal: AbortSignal, keepsPoints?: boolean): Promise<void>;
   /** Copies a directory beside the member's files, for `install`. */
   stage(id: string, source: string, moveId: string, signal: AbortSignal): Promise<void>;
   /** Undefined: this transfer has staged nothing. */

@@ -1,23 +1,40 @@
-// Decides the size of a pool, and when its restore points give way. Pure.
+// Decides the size of a pool, when to look at it again, and when its restore points give way. Pure.
 //
 // Even an overwrite fails in a full pool, so it grows well before that. A pool never shrinks. So its restore points may
 // make it grow only while the disk has plenty of room, and the application's own data until the disk is nearly full.
+//
+// A burst needs no pause. Btrfs writes out what is in memory before it fails a write, so a pool fills no faster than its
+// disk writes. The next look comes before the fastest writer can take half of the free space, and the other half lasts
+// while the pool grows. For example, with 256 MiB free the look comes after 128 ms, and the growth has another 128 ms at
+// 1 GB/s, or 900 ms at 250 MB/s. From then on, the writer's measured pace decides the size.
 
 const mebibyte = 1024 * 1024;
 /** @limit Volumes: bytes of the smallest pool */
-const sizeBytesMin = 256 * mebibyte;
+const sizeBytesMin = 384 * mebibyte;
 const stepBytes = 64 * mebibyte;
-const roomBytesMin = 128 * mebibyte;
+const roomBytesMin = 256 * mebibyte;
+const fastestBytesPerMs = mebibyte;
+const lookMsMax = 1_000;
+const halfLifeMsMin = 1_000;
 
-export interface SpaceFacts {
+export interface Space {
   readonly sizeBytes: number;
   readonly usedBytes: number;
+}
+
+export interface Demand extends Space {
   /** What a copy or a fast writer is about to add. */
   readonly comingBytes: number;
-  readonly hasPoints: boolean;
-  /** Of the file system that has the pool's file. */
+}
+
+/** The file system that has the pool's file. */
+export interface Disk {
   readonly diskBytes: number;
   readonly diskFreeBytes: number;
+}
+
+export interface SpaceFacts extends Demand, Disk {
+  readonly hasPoints: boolean;
 }
 
 /** A number is the size to grow to. */
@@ -27,22 +44,42 @@ export function nextSpaceStep(facts: SpaceFacts): SpaceStep {
   const { sizeBytes, usedBytes, comingBytes, hasPoints, diskBytes, diskFreeBytes } = facts;
   if (hasRoom(facts)) return "fine";
   const wanted = sizeFor(usedBytes + comingBytes);
-  // Btrfs frees a snapshot's blocks slowly, which a pool that is almost full cannot wait for.
-  const isUrgent = sizeBytes - usedBytes - comingBytes < roomFor(sizeBytes) / 2;
-  if (hasPoints && !isUrgent && diskFreeBytes - (wanted - sizeBytes) < diskBytes / 5) return "dropPoint";
-  const reserveBytes = Math.min(Math.max(roomBytesMin, diskBytes / 20), 2048 * mebibyte);
-  const possible = Math.floor((sizeBytes + diskFreeBytes - reserveBytes) / stepBytes) * stepBytes;
+  if (hasPoints && !isUrgent(facts) && diskFreeBytes - (wanted - sizeBytes) < diskBytes / 5) return "dropPoint";
+  const possible = Math.floor((sizeBytes + spareBytesOf(facts)) / stepBytes) * stepBytes;
   if (possible > sizeBytes) return Math.min(wanted, possible);
   return hasPoints ? "dropPoint" : "full";
 }
 
-export function hasRoom(facts: Pick<SpaceFacts, "sizeBytes" | "usedBytes" | "comingBytes">): boolean {
-  return facts.sizeBytes - facts.usedBytes - facts.comingBytes >= roomFor(facts.sizeBytes);
+export function hasRoom({ sizeBytes, usedBytes, comingBytes }: Demand): boolean {
+  return sizeBytes - usedBytes - comingBytes >= roomFor(sizeBytes);
+}
+
+/** Whether the pool could fill while Btrfs frees the blocks of a snapshot, which takes seconds. */
+export function isUrgent({ sizeBytes, usedBytes, comingBytes }: Demand): boolean {
+  return sizeBytes - usedBytes - comingBytes < roomFor(sizeBytes) / 2;
+}
+
+/** What pools may take of a disk. Negative: it is nearly full. */
+export function spareBytesOf({ diskBytes, diskFreeBytes }: Disk): number {
+  return diskFreeBytes - Math.min(Math.max(128 * mebibyte, diskBytes / 20), 2048 * mebibyte);
 }
 
 export function sizeFor(dataBytes: number): number {
   const bytes = Math.max(sizeBytesMin, 1.5 * dataBytes, dataBytes + roomBytesMin + stepBytes);
   return Math.ceil(bytes / stepBytes) * stepBytes;
+}
+
+export function nextLookMs({ sizeBytes, usedBytes }: Space): number {
+  return Math.min(lookMsMax, Math.max(roomBytesMin, sizeBytes - usedBytes) / 2 / fastestBytesPerMs);
+}
+
+/**
+ * Returns the new forecast: twice the recent writes, whose weight halves every second. So a single write of 50 MB asks
+ * for 100 MB more, and a steady writer for three seconds of its pace. On a host that grows a pool slowly, it asks for more.
+ */
+export function forecast(comingBytes: number, look: { addedBytes: number; afterMs: number; growthMs: number }): number {
+  const halfLifeMs = Math.max(halfLifeMsMin, 2 * look.growthMs);
+  return Math.floor(comingBytes * 0.5 ** (look.afterMs / halfLifeMs) + 2 * look.addedBytes);
 }
 
 function roomFor(sizeBytes: number): number {

@@ -48,7 +48,7 @@ export class PoolSteps {
         return { isInstalled: !(await mover.copy(id, order.pool ?? "", moveId, signal)) };
       case TransferStep.POOL_SWITCH:
         // The leader repeats its order to a restarted daemon.
-        if ((member?.pool ?? "") !== (order.pool ?? "")) await mover.switch(id, signal);
+        if ((member?.pool ?? "") !== (order.pool ?? "")) await mover.switch(id, signal, true);
         return {};
       case TransferStep.TAKE_POINT: {
         const outside = [id, ...order.companions].find((each) => !member || mover.memberOf(each)?.pool !== member.pool);

@@ -74,6 +74,21 @@ export function VolumesPage({ board }: { board: Board }) {
   );
 }
 
+function RestorePoints({ pool, nowMs }: { pool: NonNullable<Line["pool"]>; nowMs: number }) {
+  const { Points, PointsSize, Newest, KeptUntil, Used, Size } = pool;
+  const taken = PointsSize === undefined ? "" : ` (${bytes(PointsSize)})`;
+  return (
+    <>
+      {Newest ? `${Points}${taken}, the last ${ago(parseTimeMs(Newest), nowMs)}` : "None yet"}
+      <p class="muted">
+        {KeptUntil
+          ? `Moved out; ${bytes(Size)} kept until ${KeptUntil.slice(0, 10)}`
+          : `Pool: ${bytes(Used)} of ${bytes(Size)} used`}
+      </p>
+    </>
+  );
+}
+
 function Copies({ lines, nowMs }: { lines: readonly Line[]; nowMs: number }) {
   const hasBackups = lines.some(({ backup }) => backup);
   const hasPools = lines.some(({ pool }) => pool);
@@ -103,11 +118,7 @@ function Copies({ lines, nowMs }: { lines: readonly Line[]; nowMs: number }) {
             </td>
             <td class="wide number">{usage ? `${usage.Partial ? "> " : ""}${bytes(usage.Size)}` : "–"}</td>
             <td class="wide">{usage?.LastWrite ? ago(parseTimeMs(usage.LastWrite), nowMs) : "–"}</td>
-            {hasPools && (
-              <td class="wide">
-                {pool ? `${pool.Points}, in a pool with ${bytes(pool.Used)} of ${bytes(pool.Size)} used` : "–"}
-              </td>
-            )}
+            {hasPools && <td class="wide">{pool ? <RestorePoints pool={pool} nowMs={nowMs} /> : "–"}</td>}
             {hasBackups && <td class="wide">{backup || "–"}</td>}
           </tr>
         ))}

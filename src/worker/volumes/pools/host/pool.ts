@@ -6,37 +6,40 @@
 //     NAME/mnt/points/POINT      a read-only snapshot of `live`
 
 import { randomBytes, randomUUID } from "node:crypto";
-import { existsSync, readFileSync, statfsSync } from "node:fs";
-import { chmod, mkdir, readdir, rename, rm, rmdir, stat, statfs } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { chmod, mkdir, readdir, rename, rm, rmdir } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { type Log, messageOf, SwarmError } from "../../../../base/index.ts";
-import { megabytes } from "../../../../model/index.ts";
 import { Semaphore } from "../../../tasks/semaphore.ts";
 import { absent, flush, writeNote } from "../../transfer/host/notes.ts";
 import { cheapestPoint, expiredPoints, type Point, type PointCause, parsePoints, pointName } from "../points.ts";
-import type { PoolMember } from "../pools.ts";
+import type { PauseWriters, PoolMember } from "../pools.ts";
 import type { Phase } from "../repairs.ts";
-import { hasRoom, nextSpaceStep, sizeFor } from "../space.ts";
-import { addUnit, createImage, growImage, mountImage, removeImage, removeUnit, shell } from "./image.ts";
+import { type Space, sizeFor, spareBytesOf } from "../space.ts";
+import { addUnit, createImage, mountImage, removeImage, removeUnit, shell } from "./image.ts";
+import { SpaceWatch } from "./space-watch.ts";
 
 export const manifestName = "pool.json";
-const spacePollMs = 200;
-/** A writer gets room for this many more polls at its present rate. */
-const pollsAhead = 10;
-const spaceRetryMs = 5_000;
-/** Moving in leaves at least this much room in a pool that cannot grow as far as it should. */
-const spareBytesMin = 96 * 1024 * 1024;
 const never = new AbortController().signal;
 
 export interface Manifest {
   readonly uuid: string;
   readonly members: readonly StoredMember[];
+  readonly former?: readonly FormerMember[];
+}
+
+/** Data that has moved out. The pool stays for its restore points. */
+export interface FormerMember {
+  readonly id: string;
+  readonly keptUntilMs: number;
 }
 
 export interface StoredMember extends Omit<PoolMember, "pool"> {
   readonly phase: Phase;
   /** When the last pass into the pool began. A later change of the original directory is not in the pool. */
   readonly copiedAtMs?: number;
+  /** Present: it becomes a former member when it has left. */
+  readonly keptUntilMs?: number | undefined;
   /** The last restore. It has happened if `data` has this inode. */
   readonly restore?: { readonly moveId: string; readonly aside: string; readonly inode: number };
 }
@@ -51,31 +54,39 @@ export class Pool {
   readonly #log: Log;
   /** For the manifest, and for making, mounting and deleting the file. */
   readonly #changes = new Semaphore(() => 1);
-  readonly #growth = new Semaphore(() => 1);
   readonly #snapshots = new Semaphore(() => 1);
   /** The ids of the points that are being read, once for each reader. */
   readonly #read: string[] = [];
+  readonly #watch: SpaceWatch;
   #manifest: Manifest | undefined;
-  #watch: NodeJS.Timeout | undefined;
-  /** What the copies that have their room have yet to write. */
-  #reservedBytes = 0;
 
-  constructor(directory: string, manifest: Manifest | undefined, log: Log) {
+  constructor(directory: string, manifest: Manifest | undefined, log: Log, pauseWriters?: PauseWriters) {
     this.name = basename(directory);
     this.#directory = directory;
     this.#mount = join(directory, "mnt");
     this.live = join(this.#mount, "live");
     this.#manifest = manifest;
     this.#log = log;
+    const watched = {
+      uuid: () => this.#manifest?.uuid ?? "",
+      hasPoints: async () => (await this.points()).length > 0,
+      dropCheapest: () => this.#dropCheapest(),
+      pauseUntil: async (end: Promise<void>) => pauseWriters?.(this.name, end),
+    };
+    this.#watch = new SpaceWatch({ name: this.name, directory, live: this.live, faults: this.faults, ...watched }, log);
   }
 
   get members(): readonly StoredMember[] {
     return this.#manifest?.members ?? [];
   }
 
+  get former(): readonly FormerMember[] {
+    return this.#manifest?.former ?? [];
+  }
+
   /** Mounts the pool unless it is mounted. */
   async mount(): Promise<void> {
-    if (!this.#watch || !existsSync(this.live)) await this.#changes.run(0, () => this.#open(), never);
+    if (!this.#watch.isRunning || !existsSync(this.live)) await this.#changes.run(0, () => this.#open(), never);
   }
 
   /** Adds or changes a member. The first one creates the pool. */
@@ -87,16 +98,37 @@ export class Pool {
     return this.#changes.run(0, write, never);
   }
 
-  /** The pool goes with its last member. */
+  /** The pool goes with its last member, unless it has former ones. */
   async drop(id: string): Promise<void> {
-    await this.#changes.run(0, () => this.#store(this.members.filter((each) => each.id !== id)), never);
+    const write = (): Promise<void> => {
+      const { phase, keptUntilMs } = this.members.find((each) => each.id === id) ?? {};
+      const others = this.former.filter((each) => each.id !== id);
+      const former = phase === "removing" ? others : keptUntilMs ? [...others, { id, keptUntilMs }] : this.former;
+      return this.#store(
+        this.members.filter((each) => each.id !== id),
+        former,
+      );
+    };
+    await this.#changes.run(0, write, never);
+    await this.removeIfUnused();
+  }
+
+  /** Forgets the former members that `isOver` selects. A pool without members also gives way on a nearly full disk. */
+  async forgetFormer(isOver: (former: FormerMember) => boolean): Promise<void> {
+    if (this.former.length === 0) return;
+    const givesWay = this.members.length === 0 && spareBytesOf(this.#watch.disk) < 0;
+    const kept = () => this.former.filter((each) => !givesWay && !isOver(each));
+    if (kept().length === this.former.length) return;
+    // @log The data had left the pool, which was kept only for its restore points.
+    if (givesWay) this.#log.warn("a former pool gave way, because its disk is nearly full", { pool: this.name });
+    await this.#changes.run(0, () => this.#store(this.members, kept()), never);
     await this.removeIfUnused();
   }
 
   /** Never rejects. */
   async removeIfUnused(): Promise<void> {
     const remove = async (): Promise<void> => {
-      if (this.#manifest === undefined || this.members.length > 0) return;
+      if (this.#manifest === undefined || this.members.length + this.former.length > 0) return;
       if (existsSync(join(this.#directory, "pool.img"))) await this.#open();
       // The manifest alone must not decide that a pool has no files.
       if ((await readdir(this.live).catch(absent))?.length) throw new Error(`${this.live} still has files`);
@@ -116,27 +148,19 @@ export class Pool {
   }
 
   close(): void {
-    clearInterval(this.#watch);
-    this.#watch = undefined;
+    this.#watch.stop();
   }
 
-  /** Counts the writes that are still in memory, which `statfs` leaves out. The kernel answers both without the disk. */
-  get space(): { readonly sizeBytes: number; readonly usedBytes: number } {
-    const { blocks, bavail, bsize } = statfsSync(this.live);
-    const dirtyBytes = Number(
-      readFileSync(`/sys/fs/btrfs/${this.#manifest?.uuid}/allocation/data/bytes_may_use`, "utf8"),
-    );
-    return { sizeBytes: blocks * bsize, usedBytes: Math.min(blocks * bsize, (blocks - bavail) * bsize + dirtyBytes) };
+  get space(): Space {
+    return this.#watch.space;
   }
 
-  /** Grows the pool for a copy. No restore point gives way to it. */
-  async reserve(bytes: number): Promise<void> {
-    await this.#growth.run(0, () => this.#makeRoom(bytes, false), never);
-    const { sizeBytes, usedBytes } = this.space;
-    this.#reservedBytes = bytes;
-    if (sizeBytes - usedBytes >= bytes + spareBytesMin) return;
-    const text = `the disk of ${dirname(this.#directory)} has too little free space for ${megabytes(bytes)} more in the pool ${this.name}`;
-    throw new SwarmError("ResourceExhausted", text);
+  get contentBytes(): number {
+    return this.#watch.contentBytes;
+  }
+
+  reserve(bytes: number): Promise<void> {
+    return this.#watch.reserve(bytes);
   }
 
   async points(): Promise<readonly Point[]> {
@@ -224,15 +248,15 @@ export class Pool {
       throw new SwarmError("FailedPrecondition", text);
     }
     this.faults.delete("mount");
-    this.#watch ??= this.#watchSpace();
+    this.#watch.start();
     await addUnit(this.#directory).catch((error: unknown) => {
       // @log After a reboot, the pool is mounted only when the daemon starts.
       this.#log.warn("writing the systemd unit of a pool failed", { pool: this.name, error: messageOf(error) });
     });
   }
 
-  async #store(members: readonly StoredMember[]): Promise<void> {
-    const manifest = { uuid: this.#manifest?.uuid ?? randomUUID(), members };
+  async #store(members: readonly StoredMember[], former = this.former): Promise<void> {
+    const manifest = { uuid: this.#manifest?.uuid ?? randomUUID(), members, former };
     const path = join(this.#directory, manifestName);
     await writeNote(`${path}.new`, manifest);
     await rename(`${path}.new`, path);
@@ -240,60 +264,13 @@ export class Pool {
     await flush(this.#directory);
   }
 
-  #watchSpace(): NodeJS.Timeout {
-    let before = Number.POSITIVE_INFINITY;
-    let lastAddedBytes = 0;
-    let pauseEndMs = 0;
-    const look = async (): Promise<void> => {
-      const space = this.space;
-      const allBytes = Math.max(0, space.usedBytes - before);
-      const addedBytes = Math.max(0, allBytes - this.#reservedBytes);
-      this.#reservedBytes -= allBytes - addedBytes;
-      // The smaller of two samples, so that a single large write does not grow the pool.
-      const comingBytes = Math.min(addedBytes, lastAddedBytes) * pollsAhead;
-      before = space.usedBytes;
-      lastAddedBytes = addedBytes;
-      if (hasRoom({ ...space, comingBytes })) return void this.faults.delete("space");
-      if (this.#growth.isBusy || performance.now() < pauseEndMs) return;
-      const hasGrown = await this.#growth.run(0, () => this.#makeRoom(comingBytes, true), never).catch(messageOf);
-      if (hasGrown === true) return;
-      pauseEndMs = performance.now() + spaceRetryMs;
-      const why = hasGrown || `the disk of ${dirname(this.#directory)} is nearly full`;
-      if (!hasRoom({ ...this.space, comingBytes: 0 }))
-        this.faults.set("space", `the pool ${this.name} is running out of space, and cannot grow: ${why}`);
-    };
-    // A pool that a user has unmounted has no space to watch.
-    return setInterval(() => void look().catch(() => undefined), spacePollMs).unref();
-  }
-
-  /** Returns whether the pool has its room. */
-  async #makeRoom(expectedBytes: number, mayDropPoints: boolean): Promise<boolean> {
-    for (let comingBytes = expectedBytes; ;) {
-      const disk = await statfs(this.#directory);
-      const point = mayDropPoints ? cheapestPoint(await this.points(), ({ id }) => this.#read.includes(id)) : undefined;
-      const { sizeBytes, usedBytes } = this.space;
-      // A crash may have come between the growth of the file and that of its file system.
-      const { size: fileBytes } = await stat(join(this.#directory, "pool.img"));
-      const diskFreeBytes = disk.bavail * disk.bsize + Math.max(0, fileBytes - sizeBytes);
-      const diskBytes = disk.blocks * disk.bsize;
-      const step = nextSpaceStep({ sizeBytes, usedBytes, comingBytes, hasPoints: !!point, diskBytes, diskFreeBytes });
-      if (step === "fine" || step === "full") return step === "fine";
-      if (step !== "dropPoint") {
-        await growImage(this.#directory, Math.max(step, fileBytes));
-        if (this.space.sizeBytes <= sizeBytes) return false;
-        this.#log.info("pool grown", { pool: this.name, bytes: step });
-      } else if (point && comingBytes === 0) {
-        await this.#delete(point);
-        await shell(
-          this.#mount,
-          "btrfs -q filesystem sync .; btrfs -q subvolume sync -s 1 .; btrfs -q filesystem sync .",
-        );
-        // @log The disk has too little free space for the pool to grow. Free some, or the other points go too.
-        this.#log.warn("a restore point gave way to the application's data", { pool: this.name, point: point.id });
-      }
-      // A forecast may grow the pool, but only real use costs a restore point.
-      if (step === "dropPoint") comingBytes = 0;
-    }
+  async #dropCheapest(): Promise<boolean> {
+    const point = cheapestPoint(await this.points(), ({ id }) => this.#read.includes(id));
+    if (point === undefined) return false;
+    await this.#delete(point);
+    // @log The disk has too little free space for the pool to grow. Free some, or the other points go too.
+    this.#log.warn("a restore point gave way to the application's data", { pool: this.name, point: point.id });
+    return true;
   }
 
   async #delete(point: Point): Promise<void> {

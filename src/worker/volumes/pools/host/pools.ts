@@ -13,6 +13,7 @@ import type { PoolPoint, PoolStatus } from "../../../../gen/skep/v1/copies.ts";
 import { Quiesce, TransferOrder, type TreeSize } from "../../../../gen/skep/v1/transfer.ts";
 import {
   dataName,
+  formerPointsKeptMs,
   hasSpareRoom,
   isBindDirectory,
   isUserHome,
@@ -30,7 +31,7 @@ import { run } from "../../transfer/host/programs.ts";
 import { freeBytesAt } from "../../transfer/host/room.ts";
 import { preserveFlags } from "../../transfer/host/rsync.ts";
 import type { Point } from "../points.ts";
-import type { PoolMember, PoolMove, Pools } from "../pools.ts";
+import type { PauseWriters, PoolMember, PoolMove, Pools } from "../pools.ts";
 import { sendEntry } from "./entries.ts";
 import { createImage, mountImage, removeImage } from "./image.ts";
 import { keyOf, makeHome, move, pathsOf, settle } from "./member.ts";
@@ -54,6 +55,7 @@ export class HostPools implements Pools {
   readonly sendEntry = sendEntry;
   /** The end of the repairs that `open` has begun. */
   ready: Promise<unknown> = Promise.resolve();
+  pauseWriters: PauseWriters | undefined;
   readonly #root: string;
   readonly #files: Pick<VolumeFiles, "check" | "snapshot" | "discard">;
   readonly #log: Log;
@@ -78,7 +80,7 @@ export class HostPools implements Pools {
     for (const name of await readdir(root).catch(() => [])) {
       const manifest = await readNote<Manifest>(join(root, name, manifestName)).catch(() => undefined);
       if (!manifest?.members) continue;
-      const pool = new Pool(join(root, name), manifest, log);
+      const pool = pools.#newPool(name, manifest);
       pools.#pools.set(name, pool);
       const repairs = pool.members.map(({ id }) => pools.repair(id));
       pools.ready = Promise.allSettled([pools.ready, pool.removeIfUnused(), ...repairs]);
@@ -94,6 +96,19 @@ export class HostPools implements Pools {
     return [...this.#pools.values()].flatMap(({ name, members }) =>
       members.flatMap((member) => (member.phase === "copying" ? [] : { ...member, pool: name })),
     );
+  }
+
+  get former(): readonly string[] {
+    return [...this.#pools.values()].flatMap(({ former }) => former.map(({ id }) => id));
+  }
+
+  contentOf(name: string): { readonly live: string; readonly bytes: number } | undefined {
+    const pool = this.#pools.get(name);
+    return pool && existsSync(pool.live) ? { live: pool.live, bytes: pool.contentBytes } : undefined;
+  }
+
+  async expireFormer(nowMs: number): Promise<void> {
+    for (const pool of this.#pools.values()) await pool.forgetFormer(({ keptUntilMs }) => keptUntilMs <= nowMs);
   }
 
   /** Only a real mount shows that the kernel has Btrfs and loop devices. A success lasts until the daemon ends. */
@@ -141,8 +156,9 @@ export class HostPools implements Pools {
 
   async status(id: string, listsPoints: boolean): Promise<PoolStatus | undefined> {
     const fault = await this.repair(id).then(() => "", messageOf);
-    const { pool, member } = this.#find(id) ?? {};
-    if (!pool || member?.phase === "copying") return undefined;
+    const { pool, keptUntilMs } = this.#keeperOf(id) ?? {};
+    if (!pool) return undefined;
+    if (keptUntilMs) await pool.mount().catch(() => undefined);
     const points = await this.#pointsOf(pool, id);
     return {
       name: pool.name,
@@ -150,6 +166,7 @@ export class HostPools implements Pools {
       fault: fault || ([...pool.faults.values()][0] ?? ""),
       points: points.filter((_, at) => listsPoints || at === 0 || at === points.length - 1),
       pointCount: points.length,
+      keptUntilMs,
     };
   }
 
@@ -166,7 +183,7 @@ export class HostPools implements Pools {
       const obstacle = isBindDirectory(id) ? await this.obstacleOf(id) : "";
       if (obstacle || this.#find(id))
         throw new SwarmError("FailedPrecondition", obstacle || `${dataName(id)} is in a pool`);
-      const pool = this.#pools.getOrInsertComputed(name, () => new Pool(join(this.#root, name), undefined, this.#log));
+      const pool = this.#pools.getOrInsertComputed(name, () => this.#newPool(name, undefined));
       const { home, side, incoming } = pathsOf(pool, member);
       if (pool.members.length > 0) await pool.mount();
       const foreign = [home, side].find((each) => existsSync(each));
@@ -192,7 +209,7 @@ export class HostPools implements Pools {
     return true;
   }
 
-  switch(id: string, requireIdle: () => Promise<void>, signal: AbortSignal): Promise<void> {
+  switch(id: string, requireIdle: () => Promise<void>, signal: AbortSignal, keepsPoints = false): Promise<void> {
     return this.#locked(id, async () => {
       const transfer = this.#transfers.get(id);
       if (transfer?.base === undefined)
@@ -205,13 +222,15 @@ export class HostPools implements Pools {
       const { incomplete } = await this.#pass(id, transfer, Quiesce.STOP, signal);
       if (incomplete) throw new SwarmError("Aborted", incomplete);
       const isEntering = member.phase === "copying";
+      const hasPoints = !isEntering && keepsPoints && (await this.#pointsOf(pool, id)).length > 0;
+      const keptUntilMs = hasPoints ? copiedAtMs + formerPointsKeptMs : undefined;
       if (isEntering) await move(incoming, data);
       if (isEntering) await mkdir(side, { recursive: true, mode: 0o700 });
       await requireIdle();
       signal.throwIfAborted();
       this.#transfers.delete(id);
       try {
-        await pool.put({ ...member, phase: isEntering ? "entering" : "leaving", copiedAtMs });
+        await pool.put({ ...member, phase: isEntering ? "entering" : "leaving", copiedAtMs, keptUntilMs });
         this.#log.debug("pool step", { pool: pool.name, id, step: "switch" });
         // The path is missing for as short a time as possible.
         if (isEntering) {
@@ -223,7 +242,7 @@ export class HostPools implements Pools {
         }
         for (const directory of [side, dirname(member.path)]) await flush(directory);
         // An empty directory would pass for one that has replaced the link.
-        if (!isEntering) await pool.put({ ...member, phase: "copying" });
+        if (!isEntering) await pool.put({ ...member, phase: "copying", keptUntilMs });
       } finally {
         await this.#files.discard({ volume: id, moveId: transfer.moveId }, undefined, never);
       }
@@ -294,7 +313,12 @@ export class HostPools implements Pools {
   }
 
   async whileRemovable<T>(id: string, remove: () => Promise<T>): Promise<T> {
-    if (!this.#find(id)) return remove();
+    const result = await (this.#find(id) ? this.#whileUnlinked(id, remove) : remove());
+    for (const pool of this.#pools.values()) await pool.forgetFormer((each) => each.id === id).catch(() => undefined);
+    return result;
+  }
+
+  #whileUnlinked<T>(id: string, remove: () => Promise<T>): Promise<T> {
     return this.#locked(id, async () => {
       this.#transfers.delete(id);
       // The user may be removing a volume whose pool is broken, or whose path has other files.
@@ -323,7 +347,8 @@ export class HostPools implements Pools {
   }
 
   async withPoint<T>(id: string, pointId: string, work: (path: string) => Promise<T>): Promise<T> {
-    const pool = await this.#mounted(this.#require(id).pool.name);
+    const { pool } = this.#keeperOf(id) ?? this.#require(id);
+    await pool.mount();
     const point = (await this.#pointsOf(pool, id)).find((each) => each.id === pointId);
     if (point === undefined)
       throw new SwarmError("NotFound", `${dataName(id)} no longer has the restore point ${pointId}`);
@@ -421,6 +446,19 @@ export class HostPools implements Pools {
     if (!pool?.members.length) throw new SwarmError("NotFound", `it has no pool ${name}`);
     await pool.mount();
     return pool;
+  }
+
+  #newPool(name: string, manifest: Manifest | undefined): Pool {
+    return new Pool(join(this.#root, name), manifest, this.#log, async (...call) => this.pauseWriters?.(...call));
+  }
+
+  /** The pool that has the restore points of a member, or of a former one. */
+  #keeperOf(id: string): { readonly pool: Pool; readonly keptUntilMs?: number } | undefined {
+    const found = this.#find(id);
+    if (found && found.member.phase !== "copying") return { pool: found.pool };
+    for (const pool of this.#pools.values())
+      for (const former of pool.former) if (former.id === id) return { pool, keptUntilMs: former.keptUntilMs };
+    return undefined;
   }
 
   #find(id: string): { readonly pool: Pool; readonly member: StoredMember } | undefined {

@@ -1,0 +1,198 @@
+// Watches the space of one pool, and carries out what space.ts decides.
+//
+// Restore points give way in the background, because that takes seconds, and the pool may have to grow meanwhile. If it
+// cannot, a fast writer is paused until the points have freed their blocks.
+
+import { readFileSync, statfsSync, statSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { type Log, messageOf, SwarmError } from "../../../../base/index.ts";
+import { megabytes } from "../../../../model/index.ts";
+import { Semaphore } from "../../../tasks/semaphore.ts";
+import {
+  type Disk,
+  forecast,
+  hasRoom,
+  isUrgent,
+  nextLookMs,
+  nextSpaceStep,
+  type Space,
+  type SpaceStep,
+} from "../space.ts";
+import { growImage, shell } from "./image.ts";
+
+const retryMs = 1_000;
+/** Moving in leaves at least this much room in a pool that cannot grow as far as it should. */
+const spareBytesMin = 96 * 1024 * 1024;
+const never = new AbortController().signal;
+
+export interface WatchedPool {
+  readonly name: string;
+  readonly directory: string;
+  readonly live: string;
+  readonly faults: { set(topic: "space", text: string): void; delete(topic: "space"): void };
+  uuid(): string;
+  hasPoints(): Promise<boolean>;
+  /** Deletes the restore point that is worth least. False: there is none. */
+  dropCheapest(): Promise<boolean>;
+  /** Pauses the pool's writers until `end` settles, or for as long as a pause may last. */
+  pauseUntil(end: Promise<void>): Promise<unknown>;
+}
+
+type Refusal = Exclude<SpaceStep, number>;
+
+export class SpaceWatch {
+  readonly #pool: WatchedPool;
+  readonly #log: Log;
+  readonly #growth = new Semaphore(() => 1);
+  #timer: NodeJS.Timeout | undefined;
+  #last: { readonly usedBytes: number; readonly atMs: number } | undefined;
+  #comingBytes = 0;
+  /** What the copies that have their room have yet to write. */
+  #reservedBytes = 0;
+  /** How long the last growth took. */
+  #growthMs = 0;
+  #dropping: Promise<void> | undefined;
+  #isPausing = false;
+
+  constructor(pool: WatchedPool, log: Log) {
+    this.#pool = pool;
+    this.#log = log;
+  }
+
+  get isRunning(): boolean {
+    return this.#timer !== undefined;
+  }
+
+  start(): void {
+    if (this.#timer === undefined) this.#lookAfter(0);
+  }
+
+  stop(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    this.#last = undefined;
+  }
+
+  /** Counts the writes that are still in memory, which `statfs` leaves out. The kernel answers both without the disk. */
+  get space(): Space {
+    const { blocks, bavail, bsize } = statfsSync(this.#pool.live);
+    const usedBytes = (blocks - bavail) * bsize + this.#dataCounter("bytes_may_use");
+    return { sizeBytes: blocks * bsize, usedBytes: Math.min(blocks * bsize, usedBytes) };
+  }
+
+  /** The content of all files, in `live` and in the restore points. */
+  get contentBytes(): number {
+    return this.#dataCounter("bytes_used") + this.#dataCounter("bytes_reserved") + this.#dataCounter("bytes_may_use");
+  }
+
+  get disk(): Disk {
+    const { blocks, bavail, bsize } = statfsSync(this.#pool.directory);
+    return { diskBytes: blocks * bsize, diskFreeBytes: bavail * bsize };
+  }
+
+  /** Grows the pool for a copy. No restore point gives way to it. */
+  async reserve(bytes: number): Promise<void> {
+    await this.#grow(bytes, false);
+    const { sizeBytes, usedBytes } = this.space;
+    this.#reservedBytes = bytes;
+    if (sizeBytes - usedBytes >= bytes + spareBytesMin) return;
+    const { name, directory } = this.#pool;
+    const text = `the disk of ${dirname(directory)} has too little free space for ${megabytes(bytes)} more in the pool ${name}`;
+    throw new SwarmError("ResourceExhausted", text);
+  }
+
+  #dataCounter(name: string): number {
+    return Number(readFileSync(`/sys/fs/btrfs/${this.#pool.uuid()}/allocation/data/${name}`, "utf8"));
+  }
+
+  #lookAfter(ms: number): void {
+    const look = async (): Promise<void> => {
+      // A pool that a user has unmounted has no space to watch.
+      const nextMs = await this.#look().catch(() => retryMs);
+      if (this.#timer === timer) this.#lookAfter(nextMs);
+    };
+    const timer = setTimeout(() => void look(), ms).unref();
+    this.#timer = timer;
+  }
+
+  /** Returns the time until the next look. */
+  async #look(): Promise<number> {
+    const { name, directory, faults } = this.#pool;
+    const space = this.space;
+    const comingBytes = this.#forecast(space);
+    if (hasRoom({ ...space, comingBytes })) {
+      faults.delete("space");
+      return nextLookMs(space);
+    }
+    let failure: string | undefined;
+    const step = await this.#grow(comingBytes, await this.#pool.hasPoints()).catch((error: unknown) => {
+      failure = messageOf(error);
+    });
+    const now = { ...this.space, comingBytes: 0 };
+    // A forecast may grow the pool, but only real use costs a restore point.
+    if (hasRoom(now)) faults.delete("space");
+    else if (step === "dropPoint") this.#giveWay(isUrgent({ ...now, comingBytes }));
+    else if (step !== "fine") {
+      const why = failure ?? `the disk of ${dirname(directory)} is nearly full`;
+      faults.set("space", `the pool ${name} is running out of space, and cannot grow: ${why}`);
+      if (isUrgent(now) && (await this.#pool.hasPoints())) this.#giveWay(true);
+    }
+    return step === "fine" ? 0 : failure ? retryMs : nextLookMs(now);
+  }
+
+  #forecast({ usedBytes }: Space): number {
+    const atMs = performance.now();
+    const last = this.#last ?? { usedBytes, atMs };
+    const allBytes = Math.max(0, usedBytes - last.usedBytes);
+    const addedBytes = Math.max(0, allBytes - this.#reservedBytes);
+    this.#reservedBytes -= allBytes - addedBytes;
+    this.#last = { usedBytes, atMs };
+    const look = { addedBytes, afterMs: atMs - last.atMs, growthMs: this.#growthMs };
+    this.#comingBytes = forecast(this.#comingBytes, look);
+    return this.#comingBytes;
+  }
+
+  /** Returns why the pool grows no further. */
+  #grow(comingBytes: number, hasPoints: boolean): Promise<Refusal> {
+    const { name, directory } = this.#pool;
+    const grow = async (): Promise<Refusal> => {
+      for (;;) {
+        const { disk, space } = this;
+        // A crash may have come between the growth of the file and that of its file system.
+        const fileBytes = statSync(join(directory, "pool.img")).size;
+        const diskFreeBytes = disk.diskFreeBytes + Math.max(0, fileBytes - space.sizeBytes);
+        const step = nextSpaceStep({ ...space, ...disk, diskFreeBytes, comingBytes, hasPoints });
+        if (typeof step !== "number") return step;
+        const startMs = performance.now();
+        await growImage(directory, Math.max(step, fileBytes));
+        this.#growthMs = performance.now() - startMs;
+        if (this.space.sizeBytes <= space.sizeBytes) return "full";
+        this.#log.info("pool grown", { pool: name, bytes: step, durationMs: Math.round(this.#growthMs) });
+      }
+    };
+    return this.#growth.run(0, grow, never);
+  }
+
+  #giveWay(pausesWriters: boolean): void {
+    this.#dropping ??= this.#dropPoints()
+      .catch(() => undefined)
+      .finally(() => (this.#dropping = undefined));
+    if (!pausesWriters || this.#isPausing) return;
+    this.#isPausing = true;
+    void this.#pool
+      .pauseUntil(this.#dropping)
+      .catch(() => undefined)
+      .finally(() => (this.#isPausing = false));
+  }
+
+  /** A deleted file may be in every point, so each round deletes twice as many. */
+  async #dropPoints(): Promise<void> {
+    for (let batch = 1; !hasRoom({ ...this.space, comingBytes: 0 }); batch *= 2) {
+      let count = 0;
+      while (count < batch && (await this.#pool.dropCheapest())) count++;
+      if (count === 0) return;
+      const freed = "btrfs -q filesystem sync .; btrfs -q subvolume sync -s 1 .; btrfs -q filesystem sync .";
+      await shell(dirname(this.#pool.live), freed);
+    }
+  }
+}
