@@ -72,7 +72,7 @@ export function isInPool(row: Volume | undefined): boolean {
 }
 
 export function hasPoolLabel(spec: ServiceSpec): boolean {
-  return snapshotsLabel.of(spec) !== "off";
+  return (snapshotsLabel.of(spec) ?? "off") !== "off";
 }
 
 function poolOfService(view: View, service: Service): string | undefined {
