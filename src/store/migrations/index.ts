@@ -31,7 +31,7 @@ import { boundsOfRestarts } from "./services.ts";
 import { protectionOfLabels, withoutLeftGuards } from "./sites.ts";
 import type { Migration, Write } from "./writes.ts";
 
-export { asMigrated } from "./unmigrated.ts";
+export { asMigrated } from "./sites.ts";
 
 /** Half of what a transaction may hold. A larger row is written alone. */
 const bytesMax = entryBytesMax / 2;

@@ -15,9 +15,12 @@ import {
 } from "../../model/index.ts";
 import { revisionOf, specOf } from "../joins.ts";
 import { previousSpecOf } from "../rollback.ts";
+import type { TableName } from "../schema.ts";
 import { claimFor, opening } from "../sites/protection.ts";
 import { type ServiceClaim, type Site, sitesOf } from "../sites/sites.ts";
+import { Table } from "../table.ts";
 import type { View } from "../view.ts";
+import { lacksProtection } from "./level.ts";
 import type { Write } from "./writes.ts";
 
 /** It compares all rows each time, because an earlier leader may have changed services between two steps. */
@@ -34,13 +37,26 @@ export function* protectionOfLabels(view: View): Iterable<Write> {
   yield { kind: "put", table: "cluster", row: { ...cluster, isFillingProtection: undefined } };
 }
 
+/**
+ * The view, with the protection that the next leader will store. Without it, a manager that has no quorum after an upgrade
+ * would list a closed site as open.
+ */
+export function asMigrated(view: View): View {
+  const { version, cluster } = view;
+  if (cluster === undefined || !lacksProtection(cluster)) return view;
+  const protection = new Table("protection");
+  for (const row of rowsOfLabels(view).values()) protection.set(row);
+  const table = (name: TableName) => (name === "protection" ? protection : view.table(name));
+  return { version, cluster, table: table as View["table"] };
+}
+
 /** Runs once `protection` has their routes. */
 export function* withoutLeftGuards(view: View): Iterable<Write> {
   for (const { id } of view.table("leftGuards").all()) yield { kind: "delete", table: "leftGuards", id };
 }
 
 /** Returns the rows that close exactly the requests that format 5 closes, by id. */
-export function rowsOfLabels(view: View): ReadonlyMap<string, Protection> {
+function rowsOfLabels(view: View): ReadonlyMap<string, Protection> {
   const sites = new Map(sitesOf(view).map((site) => [site.name, site]));
   const rows = new Map<string, Protection>();
   const set = (id: string, fields: Partial<Protection>): void =>
