@@ -6,7 +6,7 @@
 // not restart the container (container-hold.ts).
 
 import { type Clock, sleep } from "../base/index.ts";
-import { type Task, TaskState } from "../gen/skep/v1/objects.ts";
+import { type Service, type Task, TaskState } from "../gen/skep/v1/objects.ts";
 import type { ServiceSpec } from "../gen/skep/v1/specs.ts";
 import { specOf, taskSpecOf, type View } from "../manager/control/index.ts";
 import {
@@ -43,9 +43,8 @@ interface Modules {
  */
 export function stateHandler(action: string, { task, serviceId = "", isById }: NamedContainer, modules: Modules) {
   const holds = action === "stop" && isById && task && canHold(modules.view, task);
-  return (
-    (holds ? undefined : serviceHandler(action, serviceId, modules)) ?? (task && replicaHandler(action, task, modules))
-  );
+  const forService = holds ? undefined : serviceHandler(action, serviceId, modules);
+  return forService ?? (task && replicaHandler(action, task, modules));
 }
 
 function canHold(view: View, task: Task): boolean {
@@ -59,35 +58,40 @@ function serviceHandler(action: string, serviceId: string, { view, clock, ask }:
   if (service === undefined) return undefined;
   const spec = specOf(view, service);
   const tasks = () => [...view.table("task").by("service", serviceId)];
-  const starts = (action === "start" || action === "restart") && isStopped(service);
-  const reruns = (action === "start" || action === "restart") && !starts && hasFinished(spec, tasks());
-  const stops = action === "stop" && !isJob(spec) && replicasOf(spec) === 1;
-  if (!stackOf(spec) || !(starts || stops || reruns)) return undefined;
+  const change = serviceChangeFor(action, service, spec, tasks());
+  if (!stackOf(spec) || change === undefined) return undefined;
   const earlier = new Set(tasks().map(({ id }) => id));
   const outcome = (): ApiResponse | undefined => {
-    if (stops) return tasks().some(isOnNode) ? undefined : done(204);
-    return isJob(spec) || replicasOf(spec) === 0
-      ? done(204)
-      : startOutcome(tasks().filter(({ id }) => !earlier.has(id)));
+    if (change === "stop") return tasks().some(isOnNode) ? undefined : done(204);
+    if (isJob(spec) || replicasOf(spec) === 0) return done(204);
+    return startOutcome(tasks().filter(({ id }) => !earlier.has(id)));
   };
   return async (request: ApiRequest): Promise<ApiResponse> => {
     const body = bytesOf(JSON.stringify({ Services: [service.name] }));
     const headers = { ...request.headers, "content-type": "application/json" };
-    const sent = await ask(
-      { ...request, query: reruns ? "inPlace=1" : request.query, headers, body },
-      reruns
-        ? `/skep/v1/services/${serviceId}/restart`
-        : `/skep/v1/stacks/${stackOf(spec)}/${starts ? "start" : "stop"}`,
-    );
+    const sent =
+      change === "rerun"
+        ? await ask({ ...request, query: "inPlace=1", headers, body }, `/skep/v1/services/${serviceId}/restart`)
+        : await ask({ ...request, headers, body }, `/skep/v1/stacks/${stackOf(spec)}/${change}`);
     if (sent.status !== 200) return sent;
     return (await waitFor(outcome, request, clock)) ?? timedOut(action, service.name);
   };
 }
 
+/** What Docker's action on a container means for its service. A rerun starts a container that has exited by itself. */
+function serviceChangeFor(action: string, service: Service, spec: ServiceSpec, tasks: readonly Task[]) {
+  if (action === "stop") return !isJob(spec) && replicasOf(spec) === 1 ? "stop" : undefined;
+  if (action !== "start" && action !== "restart") return undefined;
+  if (isStopped(service)) return "start";
+  return hasFinished(spec, tasks) ? "rerun" : undefined;
+}
+
 /** Stops, starts or restarts one replica on another node, which holds its task meanwhile. */
 function replicaHandler(action: string, task: Task, { view, clock, ask, relay }: Modules) {
   const spec = taskSpecOf(view, task);
-  if (relay || !heldActions.includes(action) || !keepsContainers(spec) || !isWanted(task)) return undefined;
+  // The engine of this node handles its own containers.
+  if (relay || !heldActions.includes(action)) return undefined;
+  if (!keepsContainers(spec) || !isWanted(task)) return undefined;
   if (action === "start" && !isHeld(task)) return undefined;
   const change = async (step: "stop" | "start", request: ApiRequest): Promise<ApiResponse> => {
     const query = `action=${step}&task=${task.id}&${request.query}`;
@@ -129,7 +133,6 @@ function hasFinished(spec: ServiceSpec, tasks: readonly Task[]): boolean {
 function startOutcome(tasks: readonly Task[]): ApiResponse | undefined {
   const rejected = tasks.find((task) => stateOf(task) === TaskState.REJECTED);
   if (rejected) return errorResponse(500, rejected.status?.err ?? "");
-  return tasks.some((task) => stateOf(task) >= TaskState.RUNNING || task.status?.container?.pid)
-    ? done(204)
-    : undefined;
+  const hasStarted = tasks.some((task) => stateOf(task) >= TaskState.RUNNING || task.status?.container?.pid);
+  return hasStarted ? done(204) : undefined;
 }

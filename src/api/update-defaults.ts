@@ -32,13 +32,16 @@ export function withoutBlankSettings(asked: ServiceSpec, stored: ServiceSpec): S
 
 function isBlank(config: UpdateConfig | undefined): boolean {
   if (!config?.isOrderUnset || !config.isFailureActionUnset) return false;
-  return config.parallelism === 1 && config.maxFailureRatio === 0 && !millis(config.delay) && !config.monitor;
+  const hasNoTimes = !millis(config.delay) && !config.monitor;
+  return hasNoTimes && config.parallelism === 1 && config.maxFailureRatio === 0;
 }
 
 /** Warns if a new site has Docker's defaults. Nothing tells them from a user's choice. A Compose file gets none. */
 export function lostDefaultsWarning(request: ApiRequest, spec: ServiceSpec, stored?: ServiceSpec): string | undefined {
   const { update } = spec;
-  if (!update || stored?.sites || !isDockerCli(request) || stackOf(spec) || !httpRoutes.textIn(spec)) return undefined;
+  const isNewSite = httpRoutes.textIn(spec) && !stored?.sites;
+  const isFromDockerFlags = isDockerCli(request) && !stackOf(spec);
+  if (!update || !isNewSite || !isFromDockerFlags) return undefined;
   const flags = [
     ...(update.order === UpdateOrder.STOP_FIRST ? ["--update-order start-first"] : []),
     ...(update.failureAction === UpdateFailureAction.PAUSE ? ["--update-failure-action rollback"] : []),
@@ -54,9 +57,9 @@ export function lostDefaultsWarning(request: ApiRequest, spec: ServiceSpec, stor
 export function withRollbackAsPause(view: View, service: Service): Service {
   const { updateStatus: status, rolledBack, previousRevision = service.revision } = service;
   const isRollback = status?.state === UpdateState.ROLLBACK_STARTED || status?.state === UpdateState.ROLLBACK_COMPLETED;
+  if (!isRollback || !rolledBack?.isAutomatic) return service;
   const failed = view.table("revision").get(revisionId(service.id, previousRevision))?.spec;
-  if (!isRollback || !rolledBack?.isAutomatic || !failed || !effectiveUpdateConfig(failed, false).isDefaultAction)
-    return service;
+  if (!failed || !effectiveUpdateConfig(failed, false).isDefaultAction) return service;
   const message = "the update failed, and Skep is rolling the site back to its last working version";
   return { ...service, updateStatus: { ...status, state: UpdateState.PAUSED, message } };
 }

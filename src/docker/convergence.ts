@@ -1,5 +1,5 @@
 // Decides whether a service has converged or is stalled, and why. The leader calls this for progress bars,
-// `stack deploy`, `explain`, the boards and the metrics. The CLI calls it only for Docker's own swarm. Pure.
+// `stack deploy`, `explain`, the dashboards and the metrics. The CLI calls it only for Docker's own swarm. Pure.
 //
 // One task stands for each slot. A service is *complete* when all its slots run, or, in a job, have completed. The
 // first rule that applies gives the state:
@@ -19,10 +19,10 @@
 
 import { sortableMs } from "../base/index.ts";
 import { isUnhealthyError } from "../model/index.ts";
+import type { Convergence, ConvergenceReason, SlotProgress, Verdict, WaitCause } from "./convergence-report.ts";
 import type { UpdateStatus } from "./service.ts";
 import { isJob as hasJobMode } from "./service-rules.ts";
 import type { ServiceSpec } from "./service-spec.ts";
-import type { SiteRoute } from "./sites.ts";
 import { stackLabel } from "./stack.ts";
 import type { TaskState } from "./task.ts";
 
@@ -39,118 +39,6 @@ export const stableMs = 5000;
 const settledMs = 2000;
 /** The tasks of a larger service are only counted. */
 const listedTasksMax = 20;
-
-export interface Verdict {
-  /**
-   * `verifying`: all tasks run, but not for long yet. `failed`: the service stays as it is until a user acts. `waiting`:
-   * the same, but as the user asked.
-   */
-  readonly State: "converged" | "verifying" | "progressing" | "waiting" | "stalled" | "failed";
-  /** Why tasks do not run, or are verified for longer. Absent: all tasks have reached their goal. */
-  readonly Reason?: ConvergenceReason;
-}
-
-export type ConvergenceReason =
-  | WaitCause
-  | "update-paused"
-  /** Canaries run beside the old tasks. */
-  | "canaries"
-  /** The job has a schedule, so no deploy waits for a run. */
-  | "scheduled"
-  /** The service is staged, so its tasks do not start. */
-  | "held"
-  /** The stack is stopped, so the service should have no task. */
-  | "stopped"
-  /** Tasks have ended, and the restart policy starts no more. */
-  | "tasks-ended"
-  /** A task stays although it is unhealthy, or cannot start because its probes do not run. */
-  | "unhealthy"
-  /** A task does not listen on the port of its route. `Error` has the details. */
-  | "port-closed"
-  /** A task with data has not become healthy for long, and goes on. `Error` has the details. */
-  | "slow-start"
-  | "restarting"
-  | "updating"
-  /** A slot has no task that could run. */
-  | "tasks-missing"
-  | "starting";
-
-/** The waits that do not end by themselves: no node can take a task, or its data is out of reach. */
-export type WaitCause = "unschedulable" | "data-unavailable";
-
-/** An element of GET /skep/v1/convergence. Only the tasks that match the service's current spec count. */
-export interface Convergence extends Verdict {
-  readonly ID: string;
-  readonly Update?: UpdateStatus;
-  readonly Mode: ServiceSpec["Mode"];
-  /** The tasks that run or, in a job, have completed. */
-  readonly Done: number;
-  readonly Total: number;
-  readonly Running: number;
-  /** Whether a container has been started, even if it is not healthy. */
-  readonly Started: boolean;
-  /** The time since the last progress. A restart is progress only once its task has run for 5 s. */
-  readonly IdleMs: number;
-  /** Only while all tasks run: what is left of the service's monitor time. */
-  readonly MonitorLeftMs?: number;
-  /** Only while all tasks run, and none was restarted in the last 5 s: the time since the last start or change. */
-  readonly StableMs?: number;
-  /** Only when all tasks have ended and the restart policy starts no more. */
-  readonly Outcome?: "completed" | "failed";
-  /** The newest error of a task. */
-  readonly Error?: string;
-  /** Only while a task keeps failing, and its next try comes too late to wait for. Its restarts continue. */
-  readonly CrashLoop?: { readonly FailedAgoMs: number };
-  /** What the tasks that do not run yet are doing. Absent: nothing that has lasted more than a moment. */
-  readonly Activity?: Activity;
-  /** The task that has been starting for the longest time. */
-  readonly Start?: StartProgress;
-  /** Set while a starting task may be upgrading its volume or its database, so nothing should stop it. */
-  readonly StartsWithData?: boolean;
-  /** For a job: a rollback has restored the data from before its last run. */
-  readonly Undone?: boolean;
-  /** Why the service may not work although its tasks run, in whole sentences. */
-  readonly Hints?: readonly string[];
-  /** What endangers the data of the tasks, or prolongs the wait, in whole sentences. */
-  readonly Warnings?: readonly string[];
-  /** Silent nodes and ports that another program holds, in whole sentences. A command prints them when it ends. */
-  readonly FinalWarnings?: readonly string[];
-  /** Absent: the service has no routes. */
-  readonly Sites?: readonly SiteRoute[];
-  /** The task of each slot or node. */
-  readonly Tasks: readonly SlotProgress[];
-}
-
-export interface StartProgress {
-  /** The time until its startup timeout. */
-  readonly LeftMs: number;
-  /** Once its routed port has been closed for 20 s: what its node sees and how to roll back, in whole sentences. */
-  readonly Notice?: string;
-}
-
-export interface Activity {
-  /** `stopping`: a new task waits for the old task. `waiting`: it waits for anything else. Later releases add steps. */
-  readonly Step: "waiting" | "pulling" | "preparing" | "stopping" | "starting";
-  /** For people, such as `pulling on h1`. */
-  readonly Text: string;
-  /** How far the step has come. */
-  readonly Detail?: string;
-}
-
-export interface SlotProgress {
-  /** `2/3`, or the hostname in a global service. */
-  readonly Label: string;
-  readonly State: TaskState;
-  readonly Node?: string;
-  /** Why the task does not run, for people. */
-  readonly Message?: string;
-  /** Set for a restart that has not run for long. */
-  readonly IsRetry?: boolean;
-  /** Set if the task is starting, and its container is known to run. */
-  readonly HasProcess?: boolean;
-  /** How long the task has been in its state. */
-  readonly AgeMs: number;
-}
 
 /** All times are milliseconds on the clock of `nowMs`. */
 export interface ServiceFacts {
@@ -210,11 +98,13 @@ export function evaluateConvergence(service: ServiceFacts, nowMs: number): Conve
     : (Replicated?.Replicas ?? ReplicatedJob?.TotalCompletions ?? 1);
   const running = slots.filter(isRunning).length;
   const done = isJob ? slots.filter(hasCompleted).length : running;
-  const isComplete = (isJob ? done >= total : done === total) && !(isGlobal && total === 0);
+  const lacksNodes = isGlobal && total === 0;
+  const isComplete = !lacksNodes && (isJob ? done >= total : done === total);
   const isUpdating = update?.State === "updating" || update?.State === "rollback_started";
   const isPaused = update?.State?.endsWith("paused");
   // A paused update may have reached only some slots, so its completed tasks alone are no success.
-  const expected = Math.max(1, total, (isPaused && update?.Total) || 0);
+  const updateTotal = isPaused ? (update?.Total ?? 0) : 0;
+  const expected = Math.max(1, total, updateTotal);
   const hasEnded = !isComplete && !isUpdating && tasks.every(({ state }) => isTerminal(state));
   const outcome = hasEnded && !restartsForever(spec) ? outcomeOf(spec, slots, expected) : undefined;
   const quietMs = age(latest(isComplete ? slots : tasks));
@@ -227,23 +117,27 @@ export function evaluateConvergence(service: ServiceFacts, nowMs: number): Conve
   const idleMs = isFirstTryActive ? 0 : age(progressAtMs);
 
   const status = (): Verdict => {
-    const needsTasks = total > 0 && !(isJob && isComplete) && outcome !== "completed";
+    const isFinished = (isJob && isComplete) || outcome === "completed";
+    const needsTasks = total > 0 && !isFinished;
     if (service.isStaged && needsTasks) return { State: "failed", Reason: "held" };
     if (update?.Canary && isComplete && !update.PausedByUser) {
+      if (isPaused) return { State: "waiting", Reason: "canaries" };
       // Canaries that get no traffic stay past their time.
       const isOverdue = nowMs - Date.parse(update.Canary.PromoteAt ?? "") >= stallLimitMs;
-      return { State: isPaused ? "waiting" : isOverdue ? "stalled" : "progressing", Reason: "canaries" };
+      return { State: isOverdue ? "stalled" : "progressing", Reason: "canaries" };
     }
     if (update?.PausedByUser) return { State: "waiting", Reason: "update-paused" };
     // An update counts a task that exits with 0 as a failure, even if the service is meant to run once.
     if (isPaused && !update?.Canary && outcome !== "completed") return { State: "failed", Reason: "update-paused" };
     if (isComplete) {
-      const isStable = isJob || total === 0 || (quietMs >= stableMs && !isUpdating);
+      const hasSettled = quietMs >= stableMs && !isUpdating;
+      const isStable = isJob || total === 0 || hasSettled;
       return { State: isStable ? "converged" : "verifying" };
     }
     if (outcome !== undefined && quietMs >= settledMs)
       return { State: outcome === "failed" ? "failed" : "converged", Reason: "tasks-ended" };
-    const isStalled = !(isJob && running > 0) && idleMs >= stallLimitMs + configuredDelaysMs(spec);
+    const isRunningJob = isJob && running > 0;
+    const isStalled = !isRunningJob && idleMs >= stallLimitMs + configuredDelaysMs(spec);
     return { State: isStalled ? "stalled" : "progressing", Reason: convergenceReason(slots, isUpdating) };
   };
   const evaluated = status();
@@ -307,7 +201,8 @@ const repeats = ({ Mode, TaskTemplate }: ServiceSpec): boolean =>
 /** Whether a task counts. A deleted one does not, nor one that had not ended when its node went down. */
 function isCounted({ slot, state, desired, isNodeDown }: TaskFacts): boolean {
   const isGone = desired === "remove" || state === "remove" || state === "orphaned";
-  return slot !== "" && !isGone && (!isNodeDown || isTerminal(state));
+  const isLost = isNodeDown && !isTerminal(state);
+  return slot !== "" && !isGone && !isLost;
 }
 
 /** The task that stands for each slot: a job's completion, then a wanted task, then the newest task. */
@@ -315,16 +210,23 @@ function slotTasks(oldestFirst: readonly TaskFacts[], isJob: boolean): readonly 
   const bySlot = new Map<TaskFacts["slot"], TaskFacts>();
   for (const task of oldestFirst) {
     const other = bySlot.get(task.slot);
-    if (isJob && other && hasCompleted(other)) continue;
-    if (other === undefined || (isJob && hasCompleted(task)) || isWanted(task) || !isWanted(other))
-      bySlot.set(task.slot, task);
+    if (other === undefined || supersedes(task, other, isJob)) bySlot.set(task.slot, task);
   }
   return [...bySlot.values()];
 }
 
+function supersedes(newer: TaskFacts, older: TaskFacts, isJob: boolean): boolean {
+  if (isJob && hasCompleted(older)) return false;
+  if (isJob && hasCompleted(newer)) return true;
+  return isWanted(newer) || !isWanted(older);
+}
+
 /** Whether a node still needs a global task. One that was drained, or no longer fits, only keeps the history. */
 function isStillExpected(task: TaskFacts, spec: ServiceSpec): boolean {
-  return !task.isNodeDown && (isWanted(task) || (!restartsForever(spec) && (hasFailed(task) || hasCompleted(task))));
+  if (task.isNodeDown) return false;
+  const hasEnded = hasFailed(task) || hasCompleted(task);
+  const hasEndedForGood = hasEnded && !restartsForever(spec);
+  return isWanted(task) || hasEndedForGood;
 }
 
 function restartsForever({ TaskTemplate }: ServiceSpec): boolean {
@@ -334,7 +236,8 @@ function restartsForever({ TaskTemplate }: ServiceSpec): boolean {
 
 /** For a service whose tasks have all ended. Under the condition `any`, a task that exits with 0 has failed, too. */
 function outcomeOf(spec: ServiceSpec, slots: readonly TaskFacts[], total: number): Convergence["Outcome"] {
-  if (slots.some((task) => hasFailed(task) || (hasCompleted(task) && repeats(spec)))) return "failed";
+  if (slots.some(hasFailed)) return "failed";
+  if (repeats(spec) && slots.some(hasCompleted)) return "failed";
   return slots.filter(hasCompleted).length >= total ? "completed" : undefined;
 }
 
@@ -343,8 +246,8 @@ function convergenceReason(slots: readonly TaskFacts[], isUpdating: boolean): Co
   const cause = live.find(({ waitCause }) => waitCause)?.waitCause;
   if (cause !== undefined) return cause;
   if (live.some(({ isUnhealthy }) => isUnhealthy)) return "unhealthy";
-  if (slots.some((task) => task.isRetry && isWanted(task) && !isRunning(task) && !hasCompleted(task)))
-    return "restarting";
+  const retries = slots.filter((task) => task.isRetry && isWanted(task));
+  if (retries.some((task) => !isRunning(task) && !hasCompleted(task))) return "restarting";
   if (isUpdating) return "updating";
   return live.some((task) => !isRunning(task) || task.desired === "complete") ? "starting" : "tasks-missing";
 }
@@ -362,8 +265,9 @@ function crashLoopFailureAtMs(
   const failures = slots.filter(waitsForRetry).filter((next) => {
     const last = lastEnded.get(next.slot);
     // The task was moved, or its program did its work and is meant to run again.
-    if (last && !hasFailed(last) && !(hasCompleted(last) && tryMs(last) < stableMs)) return false;
-    if (!last && next.notBeforeMs === undefined && next.desired !== "ready") return false;
+    if (last && !hasCrashed(last)) return false;
+    const isDelayed = next.notBeforeMs !== undefined || next.desired === "ready";
+    if (!last && !isDelayed) return false;
     // The change deserves a try of its own.
     if (next.createdAtMs < changedAtMs) return nowMs > deadlineMs;
     // The deadline counts from the end of the first try, and the next try takes as long as the last one.
@@ -376,9 +280,16 @@ function crashLoopFailureAtMs(
   return times.length === 0 ? undefined : times.reduce((most, atMs) => Math.max(most, atMs));
 }
 
+/** A program that exits with 0 right after its start counts too. */
+function hasCrashed(task: TaskFacts): boolean {
+  const exitedAtOnce = hasCompleted(task) && tryMs(task) < stableMs;
+  return hasFailed(task) || exitedAtOnce;
+}
+
 function waitsForRetry(task: TaskFacts): boolean {
   const isTrying = ["preparing", "starting", "running"].includes(task.state);
-  return task.isRetry && isWanted(task) && !isTrying && !hasCompleted(task) && task.waitCause === undefined;
+  if (isTrying || hasCompleted(task)) return false;
+  return task.isRetry && isWanted(task) && task.waitCause === undefined;
 }
 
 /** How long an ended task was tried. The time until a first crash does not count, because it may have been a pull. */

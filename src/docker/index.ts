@@ -28,6 +28,7 @@ export type * from "./common.ts";
 export * from "./compose-defaults.ts";
 export type * from "./container.ts";
 export * from "./convergence.ts";
+export type * from "./convergence-report.ts";
 export { differences } from "./differences.ts";
 export * from "./enum-names.ts";
 export type { Labels } from "./fields.ts";

@@ -1,7 +1,7 @@
 // The responses of `skep service explain` and `skep service plan`. Docker has no such calls.
 
 import type { ServiceSpec } from "../gen/skep/v1/specs.ts";
-import type { Verdict } from "./convergence.ts";
+import type { Verdict } from "./convergence-report.ts";
 import type { ScheduledJob } from "./jobs.ts";
 import type { Problem } from "./problems.ts";
 import { type SiteRoute } from "./sites.ts";

@@ -42,14 +42,13 @@ export function isDirty(input: DirtyInput): boolean {
   const { task, taskSpec, current } = input;
   if (task.revision === input.revision) return false;
   const differences = differencesOf(taskSpec, current);
-  return (
-    differences.rest ||
-    (differences.hooks && !predatesHooks(input)) ||
-    (differences.placement && !nodeStillFits(input)) ||
-    (differences.auth && !(task.desiredState <= TaskState.RUNNING && hasImage(task))) ||
-    (differences.createdSources && !hasContainer(task)) ||
-    (differences.aliases && !swarmServesAliases(input))
-  );
+  if (differences.rest) return true;
+  if (differences.hooks && !predatesHooks(input)) return true;
+  if (differences.placement && !nodeStillFits(input)) return true;
+  const needsNoPull = task.desiredState <= TaskState.RUNNING && hasImage(task);
+  if (differences.auth && !needsNoPull) return true;
+  if (differences.createdSources && !hasContainer(task)) return true;
+  return differences.aliases && !swarmServesAliases(input);
 }
 
 /** Whether no task of one spec fits the other, wherever it runs. */
@@ -60,6 +59,7 @@ export function replacesAllTasks(from: ServiceSpec, to: ServiceSpec): boolean {
 /** The parts in which two specs differ. Only `rest` replaces every task. */
 interface Differences {
   readonly placement: boolean;
+  /** The registry credentials. */
   readonly auth: boolean;
   /** Whether the engine creates the missing source of a bind mount. */
   readonly createdSources: boolean;
@@ -72,11 +72,8 @@ interface Differences {
 const differencesCache = new WeakMap<ServiceSpec, WeakMap<ServiceSpec, Differences>>();
 
 function differencesOf(taskSpec: ServiceSpec, current: ServiceSpec): Differences {
-  let byCurrentSpec = differencesCache.get(taskSpec);
-  if (byCurrentSpec === undefined) differencesCache.set(taskSpec, (byCurrentSpec = new WeakMap()));
-  let differences = byCurrentSpec.get(current);
-  if (differences === undefined) byCurrentSpec.set(current, (differences = compare(taskSpec, current)));
-  return differences;
+  const byCurrentSpec = differencesCache.getOrInsertComputed(taskSpec, () => new WeakMap());
+  return byCurrentSpec.getOrInsertComputed(current, () => compare(taskSpec, current));
 }
 
 function compare(taskSpec: ServiceSpec, current: ServiceSpec): Differences {
@@ -93,22 +90,25 @@ function compare(taskSpec: ServiceSpec, current: ServiceSpec): Differences {
       opensPorts(taskSpec, current) ||
       differs(routedPortsOf) ||
       differs(tlsPortsOf) ||
-      differs(labelledSource) ||
+      differs(clientAddressMode) ||
       gathersReplicas(taskSpec, current),
   };
 }
 
-/** The mesh leads no client of a new address to an old task, whose program may trust everyone who reaches it. */
+/**
+ * Whether a port becomes reachable for more clients, as from `127.0.0.1:80:80` to `80:80`. The routing mesh sends none
+ * of those to an old task, whose program may trust everyone who reaches it.
+ */
 function opensPorts(from: ServiceSpec, to: ServiceSpec): boolean {
   const own = Map.groupBy(from.endpoint?.ports ?? [], ({ targetPort }) => targetPort);
   return (to.endpoint?.ports ?? []).some((port) => !own.get(port.targetPort)?.some((each) => isAsOpen(each, port)));
 }
 
 /**
- * The values of the label that need new tasks. `hasStrictPorts` is not compared, because it changes only along with
- * something else, and no client's spec has it.
+ * The values of `skep.client-address` that need new tasks. `hasStrictPorts` is not compared, because it changes only
+ * along with something else, and no client's spec has it.
  */
-function labelledSource(spec: ServiceSpec): string | undefined {
+function clientAddressMode(spec: ServiceSpec): string | undefined {
   const value = clientAddress.of(spec);
   return value !== "keep" && publicPortsOf(spec).length > 0 ? value : undefined;
 }

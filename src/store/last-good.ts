@@ -16,7 +16,8 @@ export function lastGoodRevisionOf(view: View, service: Service): number | undef
   if (service.lastGoodRevision !== undefined) return service.lastGoodRevision;
   const spec = specOf(view, service);
   const { state = UpdateState.COMPLETED } = service.updateStatus ?? {};
-  if (isJob(spec) || (state !== UpdateState.COMPLETED && state !== UpdateState.ROLLBACK_COMPLETED)) return undefined;
+  const isSettled = state === UpdateState.COMPLETED || state === UpdateState.ROLLBACK_COMPLETED;
+  if (isJob(spec) || !isSettled) return undefined;
   for (const task of view.table("task").by("service", service.id))
     if (hasServed(task) && !replacesAllTasks(taskSpecOf(view, task), spec)) return service.revision;
   return undefined;
@@ -25,7 +26,8 @@ export function lastGoodRevisionOf(view: View, service: Service): number | undef
 /** Whether the task runs, ran until a drain or a reboot ended it, or crashed only after a long time. */
 function hasServed(task: Task): boolean {
   if (task.neverStarted) return false;
-  const hasRun =
-    stateOf(task) === TaskState.SHUTDOWN || endedInOutage(task) || statusAtMs(task) - createdAtMs(task) > longRunMs;
-  return isReady(task) || (hasRun && !task.earlierFailures && Boolean(task.status?.container?.containerId));
+  if (isReady(task)) return true;
+  if (task.earlierFailures || !task.status?.container?.containerId) return false;
+  const ranLong = statusAtMs(task) - createdAtMs(task) > longRunMs;
+  return stateOf(task) === TaskState.SHUTDOWN || endedInOutage(task) || ranLong;
 }

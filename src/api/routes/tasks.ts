@@ -1,4 +1,4 @@
-// /tasks
+// Serves Docker's `GET /tasks` and `GET /tasks/{id}`.
 
 import { isKind, SwarmError } from "../../base/index.ts";
 import { shownDesiredState } from "../../docker/index.ts";
@@ -37,8 +37,9 @@ function inspect(call: LeaderCall): ApiResponse {
   try {
     return objectResponse(taskJson(call, findTask(view, call.id)));
   } catch (error) {
+    if (!isKind(error, "NotFound")) throw error;
     // The Docker CLI looks up the task of each log line, also of a retained one.
-    const deleted = isKind(error, "NotFound") && call.shared.modules.node.leading()?.logs?.deletedTasks?.get(call.id);
+    const deleted = call.shared.modules.node.leading()?.logs?.deletedTasks?.get(call.id);
     if (!deleted) throw error;
     return objectResponse(taskJson(call, deleted));
   }
@@ -46,7 +47,8 @@ function inspect(call: LeaderCall): ApiResponse {
 
 function taskJson({ control: { view }, rights, shared }: LeaderCall, task: Task): Pieces {
   const service = view.table("service").get(task.serviceId);
-  return (seesService(rights, view, service) ? shared.rows : shared.redactedRows).task(view, task, service);
+  const rows = seesService(rights, view, service) ? shared.rows : shared.redactedRows;
+  return rows.task(view, task, service);
 }
 
 function refuseUnknownStates(filters: Filters): void {
@@ -81,9 +83,13 @@ function matches(view: View, task: Task, filters: Filters): boolean {
     filters.some("runtime", (value) => value === "" || value === "container") &&
     filters.some("name", (value) => fullTaskName(view, task).startsWith(value)) &&
     filters.labels("label", annotationsOf(view, task)?.labels) &&
-    // The Docker CLI counts these tasks, and would call a service with as many canaries as replicas converged.
-    (filters.get("_up-to-date") === undefined || (isUpToDate(view, task) && roleOf(task) !== "canary"))
+    (filters.get("_up-to-date") === undefined || isUpdatedReplica(view, task))
   );
+}
+
+/** The Docker CLI counts these tasks, and would call a service with as many canaries as replicas converged. */
+function isUpdatedReplica(view: View, task: Task): boolean {
+  return isUpToDate(view, task) && roleOf(task) !== "canary";
 }
 
 /** The name and labels that the service had when the task was made, since these outlive the service. */

@@ -1,5 +1,5 @@
 // Describes the changes between two dashboards. On the first dashboard, the times in the rows give the earlier events.
-// An event that the journal will have too is provisional.
+// An event is *provisional* if the swarm's journal will record it too.
 
 import type { NodeOverview, OverviewChange, ServiceOverview, TaskOverview } from "../../docker/index.ts";
 import { familiarImage } from "../registry/image-names.ts";
@@ -24,11 +24,13 @@ export function eventsBetween(before: Board, after: Board, changes: readonly Ove
   for (const { Table, ID, Row } of changes) {
     if (Table === "problems") continue;
     if (Table === "tasks") {
-      if (Row && taskStateLabel(Row) !== "" && taskStateLabel(Row) !== taskStateLabel(before.tasks.get(ID)))
-        tasks.push(Row);
+      const label = taskStateLabel(Row);
+      const isNews = label !== "" && label !== taskStateLabel(before.tasks.get(ID));
+      if (Row && isNews) tasks.push(Row);
     } else if (Row === undefined) {
       const old = before[Table].get(ID);
-      if (old) add(kinds[Table], old, Table === "nodes" || Table === "services" ? provisional(removal) : removal);
+      const isJournaled = Table === "nodes" || Table === "services";
+      if (old) add(kinds[Table], old, isJournaled ? provisional(removal) : removal);
     } else if (Table === "nodes") {
       const [health, text = ""] = reachabilityNote(before, Row) ?? [];
       if (health)
@@ -74,7 +76,9 @@ function* nodeNotes(old: NodeOverview | undefined, node: NodeOverview): Generato
  */
 function reachabilityNote(before: Board, { ID, Manager }: NodeOverview): EventNote | undefined {
   const old = before.nodes.get(ID);
-  if (before.atMs === 0 || old?.Manager === Manager || Manager === undefined || Manager === "unknown") return undefined;
+  if (Manager === undefined || Manager === "unknown") return undefined;
+  const isFirstDashboard = before.atMs === 0;
+  if (isFirstDashboard || old?.Manager === Manager) return undefined;
   // The leader has not heard a new manager yet.
   if (old?.Manager === undefined) return Manager === "unreachable" ? ["busy", "is joining the managers"] : undefined;
   const last = before.events.find(({ id, isReachability }) => id === ID && isReachability);
@@ -89,16 +93,20 @@ function* serviceNotes(old: ServiceOverview | undefined, service: ServiceOvervie
   const { Revision, RevisedAt, Update } = service;
   if (old?.Revision !== Revision) yield ["busy", revisionText(old, service), RevisedAt, true];
   for (const { Kind, Message, At } of service.Explanation.Notes ?? []) {
-    const isOld = old?.Explanation.Notes?.some(
-      (note) => note.Message === Message && (note.At === At || Kind !== "action"),
-    );
+    const earlier = old?.Explanation.Notes?.filter((note) => note.Message === Message) ?? [];
+    // An action that repeats is a new event, whereas a wait or a warning just continues.
+    const isOld = Kind === "action" ? earlier.some((note) => note.At === At) : earlier.length > 0;
     if (!isOld) yield [noteHealths[Kind], Message, parseTimeMs(At)];
   }
   if (Update?.State === undefined) return;
   if (Update.State === old?.Update?.State && Update.StartedAt === old.Update.StartedAt) return;
-  const health = Update.State.endsWith("paused") ? "warning" : Update.State.endsWith("completed") ? "ok" : "busy";
   const atMs = parseTimeMs(Update.CompletedAt ?? Update.StartedAt);
-  yield [health, Update.Message ?? Update.State, atMs, Update.State === "rollback_started"];
+  yield [updateHealth(Update.State), Update.Message ?? Update.State, atMs, Update.State === "rollback_started"];
+}
+
+function updateHealth(state: string): Health {
+  if (state.endsWith("paused")) return "warning";
+  return state.endsWith("completed") ? "ok" : "busy";
 }
 
 function revisionText(old: ServiceOverview | undefined, service: ServiceOverview): string {
@@ -122,7 +130,8 @@ const taskStateLabels: Partial<Record<TaskOverview["State"], string>> = {
 function taskStateLabel(task: TaskOverview | undefined): string {
   if (task === undefined) return "";
   if (liveState(task) === "unhealthy") return "became unhealthy";
-  return task.State === "pending" && task.Error ? "is pending" : (taskStateLabels[task.State] ?? "");
+  if (task.State === "pending" && task.Error) return "is pending";
+  return taskStateLabels[task.State] ?? "";
 }
 
 function taskNote(board: Board, task: TaskOverview, others: number): EventNote {

@@ -1,4 +1,4 @@
-// Colours the rows of a dashboard, and says why a row is not as asked. The leader evaluates each row.
+// Colours the rows of a dashboard, and says why a row differs from its desired state. The leader evaluates each row.
 
 import type { NodeOverview, ProblemObject, ServiceOverview, TaskOverview, VolumeOverview } from "../../docker/index.ts";
 import { plain } from "../colour.ts";
@@ -8,7 +8,13 @@ import { hasEnded, isDesired } from "./select.ts";
 import { volumeHealth, volumeState } from "./volumes.ts";
 
 export function nodeHealth(node: NodeOverview): Health {
-  return severityHealth(node) ?? (node.State !== "ready" ? "busy" : node.Availability === "active" ? "ok" : "idle");
+  return severityHealth(node) ?? availabilityHealth(node);
+}
+
+/** For a node without a problem. */
+function availabilityHealth({ State, Availability }: NodeOverview): Health {
+  if (State !== "ready") return "busy";
+  return Availability === "active" ? "ok" : "idle";
 }
 
 export function taskHealth({ nodes }: Tables, task: TaskOverview): Health {
@@ -31,13 +37,15 @@ export function serviceHealth(service: ServiceOverview): Health {
 
 /** For a service without a problem. */
 function progressHealth({ Explanation: { Verdict, Running, Desired, Waits, Update, Job } }: ServiceOverview): Health {
-  if (Verdict?.Reason === "held" || (Verdict?.Reason === "tasks-missing" && Desired === 0)) return "idle";
+  const wantsNoTasks = Verdict?.Reason === "tasks-missing" && Desired === 0;
+  if (Verdict?.Reason === "held" || wantsNoTasks) return "idle";
   const isRolling = Update?.State === "updating" || Update?.State === "rollback_started";
   const isChanging = Verdict?.State === "waiting" || (Verdict?.State === "progressing" && !Job);
-  return isRolling || isChanging || Waits.length > 0 ? "busy" : Running === 0 ? "idle" : "ok";
+  if (isRolling || isChanging || Waits.length > 0) return "busy";
+  return Running === 0 ? "idle" : "ok";
 }
 
-/** The card of an object that is not as asked. */
+/** The card of an object that differs from its desired state. */
 export interface Problem {
   readonly kind: ProblemObject["Type"];
   readonly id: string;

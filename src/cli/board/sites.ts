@@ -7,7 +7,7 @@ import type { Board, Health } from "./board.ts";
 /** Returns the routes of one service, or of all, by name and path. */
 export function routesOf({ sites }: Board, serviceId?: string): readonly SiteRoute[] {
   return (sites ?? [])
-    .filter(({ ServiceID }) => (serviceId ?? ServiceID) === ServiceID)
+    .filter(({ ServiceID }) => serviceId === undefined || serviceId === ServiceID)
     .sort((a, b) => compareNatural(a.Name, b.Name) || compareNatural(a.Path, b.Path));
 }
 
@@ -38,25 +38,31 @@ export function certificateHealth({ Status }: SiteCertificate): Health {
 
 /** Returns the time until the certificate's end, or the status of a certificate that does not work. */
 export function certificateLeft({ Status, NotAfter }: SiteCertificate, nowMs: number): string {
-  if (NotAfter === undefined || (Status !== "valid" && Status !== "expiring")) return Status;
+  const works = Status === "valid" || Status === "expiring";
+  if (NotAfter === undefined || !works) return Status;
   const leftMs = Math.max(0, parseTimeMs(NotAfter) - nowMs);
   const days = Math.floor(leftMs / 86_400_000);
   return `${days >= 2 ? `${days} days` : humanDuration(leftMs).toLowerCase()} left`;
 }
 
 export function perSecond(count: number): string {
-  return count >= 10_000
-    ? `${Math.round(count / 1000)}k/s`
-    : `${Number(count.toFixed(count < 1 ? 2 : count < 10 ? 1 : 0))}/s`;
+  if (count >= 10_000) return `${Math.round(count / 1000)}k/s`;
+  if (count >= 10) return `${rounded(count, 0)}/s`;
+  return `${rounded(count, count < 1 ? 2 : 1)}/s`;
 }
+
+/** Rounds to at most this many decimals, so 1.50 is written as 1.5. */
+const rounded = (value: number, decimals: number): number => Number(value.toFixed(decimals));
 
 /** Writes a share of errors. Only a share without any error is 0%. */
 export function errorPercent(share: number): string {
-  return share > 0 && share < 0.001 ? "<0.1%" : `${Number((100 * share).toFixed(share < 0.1 ? 1 : 0))}%`;
+  if (share > 0 && share < 0.001) return "<0.1%";
+  return `${rounded(100 * share, share < 0.1 ? 1 : 0)}%`;
 }
 
 export function responseTime(ms: number): string {
-  return ms >= 1000 ? `${Number((ms / 1000).toFixed(1))} s` : `${Number(ms.toFixed(ms < 10 ? 1 : 0))} ms`;
+  if (ms >= 1000) return `${rounded(ms / 1000, 1)} s`;
+  return `${rounded(ms, ms < 10 ? 1 : 0)} ms`;
 }
 
 export function changeName({ Release, Revision, RolledBack }: SiteChangeMark): string {

@@ -1,4 +1,7 @@
 // Sends real TCP and UDP packets between all pairs of hosts: all listen, all send, and then all report.
+//
+// A listener notes a packet in two *places*: on the `wire`, before the host's firewall, and at the `host`, behind it.
+// A packet that is seen in both means `open`, one only on the wire `filtered`, and one in neither `lost` in transit.
 import { randomBytes } from "node:crypto";
 import { mapAtMost, parseIpv4, splitHostPort } from "../../base/index.ts";
 import { program } from "../../gen/perl/port-probe.ts";
@@ -145,21 +148,27 @@ export function pathOf(
   // NAT may change the address or the port.
   const sawSyn = (place: string): boolean =>
     [from.address, dial?.sourcePort].some((sender) => arrivals.has(`${place} tcp ${sender}`));
-  // A firewall that rejects also causes "refused". If the kernel itself refused, the way there and back is open.
+  // A firewall that rejects also causes "refused". If the kernel itself refused, the path is open in both directions.
   const isTcpOpen = dial?.result === "open" || (dial?.result === "refused" && sawSyn("host"));
-  const tcp = isTcpOpen ? "open" : sawSyn("wire") && !sawSyn("host") ? "filtered" : "lost";
+  const tcp = resultOf(isTcpOpen, sawSyn("wire") && !sawSyn("host"));
   // Skep's own firewall drops the packets of a host until that host shares a network with it.
   const isGuarded = to.guard?.port === udpPort && !to.guard.peers.includes(from.dataPathAddress);
   const largestBytes = arrivals.get(`${isGuarded ? "wire" : "host"} udp ${number}`) ?? 0;
-  const udp = largestBytes > 0 ? "open" : arrivals.has(`wire udp ${number}`) ? "filtered" : "lost";
+  const udp = resultOf(largestBytes > 0, arrivals.has(`wire udp ${number}`));
   const sawTunnel = (place: string): boolean => arrivals.has(`${place} tunnel ${number}`);
-  const tunnel = sawTunnel("host") ? "open" : sawTunnel("wire") ? "filtered" : "lost";
+  const tunnel = resultOf(sawTunnel("host"), sawTunnel("wire"));
+  const needsTunnel = isStrict || [from, to].some(isPublic);
   return {
     from,
     to,
     tcp: to.isManager ? tcp : undefined,
     udp,
     largestBytes,
-    ...((isStrict || [from, to].some(isPublic)) && { tunnel }),
+    ...(needsTunnel && { tunnel }),
   };
+}
+
+function resultOf(hasArrived: boolean, wasOnWire: boolean): "open" | "filtered" | "lost" {
+  if (hasArrived) return "open";
+  return wasOnWire ? "filtered" : "lost";
 }

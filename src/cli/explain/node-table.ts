@@ -41,10 +41,11 @@ interface Cell {
 
 const none: Cell = { text: "", passes: undefined };
 
-/** Filters for a ready node are not shown when the node passes them. */
+/** The filter `node` checks that the node is ready, and is shown only if it fails. */
 function filterCell({ Checks }: ExplainedNode, filter: string): Cell {
   const check: NodeCheck | undefined = Checks.find(({ Filter }) => Filter === filter);
-  if (check === undefined || (filter === "node" && check.Passes)) return none;
+  if (check === undefined) return none;
+  if (filter === "node" && check.Passes) return none;
   return { text: check.Passes ? `${filter} ok` : `${filter}: ${check.Says}`, passes: check.Passes };
 }
 
@@ -52,7 +53,8 @@ function line(cells: readonly Cell[], widths: readonly number[], paint: Paint): 
   return cells
     .map(({ text, passes }, at) => {
       const padding = at === cells.length - 1 ? "" : " ".repeat((widths[at] ?? 0) - text.length + gap);
-      return `${passes === undefined ? text : passes ? paint.good(text) : paint.bad(text)}${padding}`;
+      if (passes === undefined) return text + padding;
+      return (passes ? paint.good(text) : paint.bad(text)) + padding;
     })
     .join("")
     .trimEnd();

@@ -14,8 +14,10 @@ export function parseTime(text: string, nowMs: number, timeOfDate = "00:00"): nu
 /** Go's durations have no days, so these come first. */
 function ageMs(text: string): number | undefined {
   const [, days = "0", rest = text] = /^(\d{1,5}(?:\.\d+)?)d(|\d.*)$/.exec(text) ?? [];
+  const hasOnlyDays = rest === "" && text !== "";
   try {
-    return Number(days) * 86_400_000 + (rest === "" && text !== "" ? 0 : parseDuration(rest) / 1e6);
+    const restMs = hasOnlyDays ? 0 : parseDuration(rest) / 1e6;
+    return Number(days) * 86_400_000 + restMs;
   } catch {
     return undefined;
   }
@@ -28,8 +30,13 @@ const timestamp =
 /** `Date.parse` alone accepts almost any text, and takes February 30 for March. */
 function timestampMs(text: string, timeOfDate: string): number {
   const [, day, hour, rest = ":00", utc, zoneHours, zoneMinutes] = timestamp.exec(text) ?? [];
-  const dayMs = Date.parse(`${day}T00:00Z`);
-  if (day === undefined || Number.isNaN(dayMs) || !new Date(dayMs).toISOString().startsWith(day)) return Number.NaN;
-  const zone = utc ? "Z" : zoneHours ? `${zoneHours}:${zoneMinutes}` : "";
-  return Date.parse(`${day}T${hour === undefined ? timeOfDate : hour + rest}${zone}`);
+  if (day === undefined || !isRealDate(day)) return Number.NaN;
+  const time = hour === undefined ? timeOfDate : hour + rest;
+  const offset = zoneHours ? `${zoneHours}:${zoneMinutes}` : "";
+  return Date.parse(`${day}T${time}${utc ? "Z" : offset}`);
+}
+
+function isRealDate(day: string): boolean {
+  const ms = Date.parse(`${day}T00:00Z`);
+  return !Number.isNaN(ms) && new Date(ms).toISOString().startsWith(day);
 }

@@ -57,18 +57,18 @@ const cannotRunCodes = [-1, 126, 127];
 
 /** A check that only fails is normal while a program starts. `curl … || exit 1` hides the exit code of the shell. */
 function hasBrokenCheck({ Outputs = [] }: Explanation): boolean {
-  return Outputs.some(
-    ({ Healthcheck: check }) =>
-      check &&
-      (cannotRunCodes.includes(check.ExitCode) || check.Output.some((line) => /: (command )?not found$/.test(line))),
-  );
+  return Outputs.some(({ Healthcheck: check }) => {
+    if (!check) return false;
+    const lacksCommand = check.Output.some((line) => /: (command )?not found$/.test(line));
+    return lacksCommand || cannotRunCodes.includes(check.ExitCode);
+  });
 }
 
 /** Leaves out times and counts, which change by themselves. "": nothing holds up the service. */
 function causesKey({ Waits, Failures, Lacking, Verdict }: Explanation): string {
   // A task that keeps failing waits for its restart, and then for its node, again and again.
   const isRestarting = Failures.length > 0 || Verdict?.Reason === "restarting";
-  const waits = Waits.filter(({ Stage }) => !isRestarting || (Stage !== "restart" && Stage !== "node"));
+  const waits = isRestarting ? Waits.filter(({ Stage }) => Stage !== "restart" && Stage !== "node") : Waits;
   const causes = [
     ...waits.map(({ Stage, Reason }) => `${Stage} ${Reason}`),
     ...Failures.map(({ State, Error }) => `${State} ${Error}`),

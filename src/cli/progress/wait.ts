@@ -63,7 +63,8 @@ export async function waitOnService(
         throw new CliError(failure);
       }
       // The leader may still count a failure at the very end of the monitor time.
-      if (isOver && !(onRollback === "fail" && now.Update?.State === "updating" && !now.Update.Canary)) return now;
+      const mayStillFail = onRollback === "fail" && now.Update?.State === "updating" && !now.Update.Canary;
+      if (isOver && !mayStillFail) return now;
       before = now;
       await hints.observe(name, now, signal);
     }
@@ -103,12 +104,14 @@ function report(view: ProgressView, name: string, now: Convergence, before: Conv
     return update === "paused";
   }
   // An update also completes if it tolerates failures, but its tasks must still run.
-  const isFailing =
-    now.Error !== undefined ||
-    (now.State === "verifying" && (Boolean(now.Update?.Failed) || now.Reason === "restarting"));
-  const isUpdateOver = update.endsWith("completed") && !wasVerifying && (isRollback || !isFailing);
-  if (isRollback && (isUpdateOver || (update === "rollback_started" && before?.Update?.State !== update)))
-    view.note(`rollback: ${Message}`);
+  const hadFailures = Boolean(now.Update?.Failed) || now.Reason === "restarting";
+  const mayBeUnstable = now.State === "verifying" && hadFailures;
+  const isFailing = now.Error !== undefined || mayBeUnstable;
+  const mustKeepWatching = wasVerifying || (isFailing && !isRollback);
+  const isUpdateOver = update.endsWith("completed") && !mustKeepWatching;
+  const hasRollbackBegun = update === "rollback_started" && before?.Update?.State !== update;
+  const hasRollbackEnded = isRollback && isUpdateOver;
+  if (hasRollbackBegun || hasRollbackEnded) view.note(`rollback: ${Message}`);
   if (isUpdateOver) return true;
   const show = (...notes: readonly string[]): void => view.show(summary(now, isRollback), now.Tasks, notes);
   if (now.MonitorLeftMs) {

@@ -23,7 +23,9 @@ export const isCiSender = (sender = ""): boolean => sender === ciSender || sende
 /** A CI job is known by its files: a run that generates one of a job's files again is that job. */
 export function ciJobOf(generated: readonly string[], senders: Senders = new Map()): string {
   const known = generated.map((name) => senders.get(name)).find(isCiSender);
-  if (known !== undefined || !senders.values().some(isCiSender)) return known ?? ciSender;
+  if (known !== undefined) return known;
+  const isFirstJob = !senders.values().some(isCiSender);
+  if (isFirstJob) return ciSender;
   return `${ciSender}:${hash("sha256", generated.join("\0")).slice(0, 12)}`;
 }
 
@@ -61,20 +63,20 @@ export async function sortMissing(
   const missing = names.filter((name) => !git?.tracked.has(name));
   if (missing.length === 0) return { kept: [], dropped: [], contested: [] };
   const ignored = await git?.ignored(missing);
-  const doubtful = missing.filter((name) => !ignored?.has(name) && (senders?.has(name) ?? git !== undefined));
+  const mayBeUntracked = (name: string): boolean => (senders ? senders.has(name) : git !== undefined);
+  // Git neither tracks nor ignores these. They count as untracked unless an earlier commit had them.
+  const doubtful = missing.filter((name) => !ignored?.has(name) && mayBeUntracked(name));
   const committed = doubtful.length > 0 ? await git?.everTracked() : undefined;
   const untracked = [...(ignored ?? []), ...doubtful.filter((name) => !committed?.has(name))].sort();
   const isRegenerated = regeneratedTest(checkout);
   const senderOf = (name: string): string => senders?.get(name) ?? "";
   // Files without a sender have all come in one upload. A fresh clone has none of them.
-  const hasOthers = sent.some(
-    (name) =>
-      (checkout.entries.get(name)?.type ?? "directory") !== "directory" &&
-      !git?.tracked.has(name) &&
-      (senders === undefined || senders.get(name) === ""),
-  );
+  const isFileHere = (name: string): boolean => (checkout.entries.get(name)?.type ?? "directory") !== "directory";
+  const lacksSender = (name: string): boolean => senders === undefined || senders.get(name) === "";
+  const hasOthers = sent.some((name) => isFileHere(name) && !git?.tracked.has(name) && lacksSender(name));
+  const isBetweenCiJobs = (name: string): boolean => isCiSender(ownSender) && isCiSender(senderOf(name));
   const isReplacedInCi = (name: string): boolean =>
-    isCiSender(ownSender) && isCiSender(senderOf(name)) && checkout.sendsUntracked(name) && isRegenerated(name);
+    isBetweenCiJobs(name) && checkout.sendsUntracked(name) && isRegenerated(name);
   const isDeleted = (name: string): boolean => {
     // A shallow clone cannot tell such a file from one that a commit has deleted.
     if (senders === undefined && git?.isShallow && !ignored?.has(name)) return true;
@@ -83,8 +85,10 @@ export async function sortMissing(
     if (!checkout.sendsUntracked(name)) return false;
     const sender = senderOf(name);
     if (sender === "") return checkout.isRequested || hasOthers;
-    if (!isCiSender(sender) || !isCiSender(ownSender)) return sender === ownSender;
-    return checkout.isNamed(name) || (isReplacedInCi(name) && (sender === ownSender || checkout.isCovered(name)));
+    if (!isBetweenCiJobs(name)) return sender === ownSender;
+    if (checkout.isNamed(name)) return true;
+    const mayDecide = sender === ownSender || checkout.isCovered(name);
+    return mayDecide && isReplacedInCi(name);
   };
   const kept = untracked.filter((name) => !isDeleted(name));
   return { kept, dropped: untracked.filter(isDeleted), contested: kept.filter(isReplacedInCi) };
@@ -97,8 +101,9 @@ export async function sortMissing(
 function regeneratedTest({ git, entries }: Checkout): (name: string) => boolean {
   if (git === undefined) return () => false;
   const tracked = directoriesAbove(git.tracked);
-  const homeOf = (name: string): string => parentsOf(name).findLast((each) => tracked.has(each)) ?? "";
-  const treeOf = (name: string): string => parentsOf(name).find((each) => each && !tracked.has(each)) ?? homeOf(name);
+  const trackedParentOf = (name: string): string => parentsOf(name).findLast((each) => tracked.has(each)) ?? "";
+  const treeOf = (name: string): string =>
+    parentsOf(name).find((each) => each && !tracked.has(each)) ?? trackedParentOf(name);
   const generated = [...entries].filter(([name, { type }]) => type !== "directory" && !git.tracked.has(name));
   const trees = new Set(generated.map(([name]) => treeOf(name)));
   return (name) => trees.has(treeOf(name));

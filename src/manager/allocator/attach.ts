@@ -28,14 +28,19 @@ export function reconcileAttachment(context: ReconcileContext, id: string): read
   }
   const { spec } = attachment;
   const attached = attachedNetwork(tx, id);
-  if (attached && (!attached.removedAt || spec.running)) return [];
-  if (attached) ipam.setNetworks(attachmentOwner(id), [], node.id);
+  if (attached) {
+    // A running container keeps its address even in a network that is being removed.
+    if (!attached.removedAt || spec.running) return [];
+    ipam.setNetworks(attachmentOwner(id), [], node.id);
+  }
   const network = namedNetwork(tx, spec.network);
   const error = network
     ? (attachmentError(context, network, node) ?? allocate(context, { id, spec, node, network }))
     : new SwarmError("NotFound", `network ${spec.network} not found`);
   storeRefusal(context, attachment, error);
-  return network && (error || !network.allocation) ? [network.id] : [];
+  if (!network) return [];
+  const isWaiting = error !== undefined || !network.allocation;
+  return isWaiting ? [network.id] : [];
 }
 
 /** The networks in which standalone containers of the node have addresses. */
@@ -91,9 +96,9 @@ function requestedAddress(view: View, network: Network, spec: AttachmentSpec): s
   const { id, name, allocation } = network;
   const subnet = parseSubnet(allocation?.subnet ?? "");
   if (!allocation || !subnet || spec.ip + spec.ip6 === "") return undefined;
-  const behind = ipv4ForIpv6(allocation, spec.ip6);
-  const ip = spec.ip || behind || "";
-  if (spec.ip6 !== "" && behind !== ip) {
+  const impliedIpv4 = ipv4ForIpv6(allocation, spec.ip6);
+  const ip = spec.ip || impliedIpv4 || "";
+  if (spec.ip6 !== "" && impliedIpv4 !== ip) {
     const rule = allocation.subnet6
       ? `a container's addresses must have the same host part in ${allocation.subnet6} and in ${allocation.subnet}`
       : `network ${name} does not have IPv6 enabled`;
@@ -106,11 +111,12 @@ function requestedAddress(view: View, network: Network, spec: AttachmentSpec): s
       `invalid address ${ip}: network ${name} has the subnet ${allocation.subnet}`,
     );
   }
-  const kept = [allocation.gateway, ...Object.values(ipv4Config(network.spec)?.auxiliaryAddresses ?? {})];
+  const reserved = [allocation.gateway, ...Object.values(ipv4Config(network.spec)?.auxiliaryAddresses ?? {})];
   const row = view.table("address").get(`${id}/${ip}`);
   // A user who replaces a container wants its address again at once.
-  const isFree = row === undefined || (row.endedAt !== undefined && row.owner?.$case === "attachmentId");
-  if (isFree && !kept.includes(ip)) return ip;
+  const wasReleased = row?.endedAt !== undefined && row.owner?.$case === "attachmentId";
+  const isFree = row === undefined || wasReleased;
+  if (isFree && !reserved.includes(ip)) return ip;
   return new SwarmError("PermissionDenied", `Address already in use: ${ip} in network ${name}`);
 }
 

@@ -1,4 +1,4 @@
-// Reads the responses of a CA, and decides which errors pass by themselves. Pure.
+// Reads the responses of a CA, and decides which errors are transient. Pure.
 
 import { exponentialMs, isRecord, tryParseJson } from "../../base/index.ts";
 import type { AuthorityProblem, RenewalWindow } from "./acme.ts";
@@ -59,11 +59,13 @@ export function repeatAfterMs(problem: AuthorityProblem, { tries, waitedMs, mayL
   const { type, status = 0, retryAfterMs } = problem;
   if (tries >= triesMax) return undefined;
   if (type === "badNonce") return 0;
-  if (retryAfterMs !== undefined && (status === 429 || status >= 500))
+  const mayAskForDelay = status === 429 || status >= 500;
+  if (mayAskForDelay && retryAfterMs !== undefined)
     return waitedMs + retryAfterMs <= askedWaitsMaxMs ? retryAfterMs : undefined;
   const isBusy = status >= 500 || (status === 429 && type === "");
   const isLagging = mayLag && (status === 404 || type === "accountDoesNotExist");
-  return (isBusy || isLagging) && waitedMs < ownWaitsMaxMs ? exponentialMs(backoff, tries) : undefined;
+  if (!isBusy && !isLagging) return undefined;
+  return waitedMs < ownWaitsMaxMs ? exponentialMs(backoff, tries) : undefined;
 }
 
 export function fieldsOf(value: unknown): Fields {

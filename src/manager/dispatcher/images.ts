@@ -39,7 +39,8 @@ const withinMs = 8_000;
 /** Also finds an image that a user has loaded or built. */
 export async function findOnNodes(view: View, calls: NodeCaller, image: string): Promise<ImagePresence> {
   const answers = await askNodes(view, calls, { image, isTagged: false }, () => true);
-  return answers.includes(true) ? "present" : answers.includes(undefined) ? "unknown" : "absent";
+  if (answers.includes(true)) return "present";
+  return answers.includes(undefined) ? "unknown" : "absent";
 }
 
 /** `present`: the tag names the digest on each node of the service. `image` has both. A stopped service counts too. */
@@ -53,11 +54,8 @@ export async function findTaggedOnNodes(
   const current = tasks.filter(({ desiredState }) => desiredState <= TaskState.RUNNING);
   const ids = new Set((current.length > 0 ? current : tasks).map(({ nodeId }) => nodeId));
   const answers = await askNodes(view, calls, { image, isTagged: true }, ({ id }) => ids.has(id));
-  return answers.length === 0 || answers.includes(false)
-    ? "absent"
-    : answers.includes(undefined)
-      ? "unknown"
-      : "present";
+  if (answers.length === 0 || answers.includes(false)) return "absent";
+  return answers.includes(undefined) ? "unknown" : "present";
 }
 
 /**
@@ -72,7 +70,9 @@ export async function findTagOnNodes(
 ): Promise<readonly NodeTag[]> {
   const [service] = view.table("service").by("name", serviceName);
   const spec = service && specOf(view, service);
-  if (spec ? stackOf(spec) !== stack : !serviceName.startsWith(`${stack}_`)) return [];
+  const belongsToStack = spec ? stackOf(spec) === stack : serviceName.startsWith(`${stack}_`);
+  if (!belongsToStack) return [];
+  // A container from before a forced update says nothing about the image that the service has now.
   const isCurrent = ({ serviceId, revision }: Task): boolean =>
     view.table("revision").get(revisionId(serviceId, revision))?.spec?.task?.forceUpdate === spec?.task?.forceUpdate;
   const tasks = newestContainersOf([...view.table("task").by("service", service?.id ?? "-")]).filter(isCurrent);
@@ -93,14 +93,14 @@ export async function findTagOnNodes(
     };
   };
   const nodes = answeringNodes(view);
-  const first = nodes.filter(({ id }) => (isPinned && tasks.length === 0) || tasks.some(({ nodeId }) => nodeId === id));
+  const asksAll = isPinned && tasks.length === 0;
+  const first = nodes.filter(({ id }) => asksAll || tasks.some(({ nodeId }) => nodeId === id));
   const tags = await Promise.all(first.map(ask));
   if (!tags.some(({ Moved }) => Moved)) return tags;
   const constraints = parseConstraints(spec?.task?.placement?.constraints ?? []);
-  const others = nodes.filter(
-    (node) =>
-      !first.includes(node) && node.spec?.availability === NodeAvailability.ACTIVE && satisfiesAll(node, constraints),
-  );
+  const mayGetTask = (node: Node): boolean =>
+    node.spec?.availability === NodeAvailability.ACTIVE && satisfiesAll(node, constraints);
+  const others = nodes.filter((node) => !first.includes(node) && mayGetTask(node));
   return [...tags, ...(await Promise.all(others.map(ask)))];
 }
 

@@ -29,13 +29,13 @@ export interface ExecTarget {
 /** Chooses a matching task: one with a usable node, that is not being stopped, is healthy, and has the lowest slot. */
 export function chooseExecTarget(view: View, { serviceId, slot, command }: ExecRequest): ExecTarget {
   const service = view.table("service").get(serviceId)?.name ?? serviceId;
-  const mayHaveExited = ["read", "stat", "export", "image"].includes(command.copy?.operation ?? "");
+  // Reading files also works in a container that has exited.
+  const onlyReads = ["read", "stat", "export", "image"].includes(command.copy?.operation ?? "");
   const found = [...view.table("task").by("service", serviceId)].flatMap((task) => {
     const node = view.table("node").get(task.nodeId);
-    const isKept = command.copy?.operation === "write" && keepsWrites(view, task);
-    return node && hasContainer(task, mayHaveExited || isKept) && matches(slot, task, node)
-      ? [{ task, node, rank: rankOf(task, node) }]
-      : [];
+    const mayHaveExited = onlyReads || (command.copy?.operation === "write" && keepsWrites(view, task));
+    if (!node || !hasContainer(task, mayHaveExited) || !matches(slot, task, node)) return [];
+    return [{ task, node, rank: rankOf(task, node) }];
   });
   const [best] = found.sort(
     (a, b) => a.rank - b.rank || a.task.slot - b.task.slot || createdAtMs(b.task) - createdAtMs(a.task),
@@ -62,33 +62,36 @@ export function chooseExecTarget(view: View, { serviceId, slot, command }: ExecR
 /** Whether the replica has ended, and its next start uses this task's container with the data that it has now. */
 function keepsWrites(view: View, task: Task): boolean {
   const service = view.table("service").get(task.serviceId);
-  const tasks = [...view.table("task").by("service", task.serviceId)].filter(
-    ({ slot, nodeId }) => slot === task.slot && (slot > 0 || nodeId === task.nodeId),
-  );
+  // The tasks of a global service have slot 0, and differ by their node.
+  const isSameReplica = ({ slot, nodeId }: Task) => slot === task.slot && (slot > 0 || nodeId === task.nodeId);
+  const tasks = [...view.table("task").by("service", task.serviceId)].filter(isSameReplica);
   if (!service || !tasks.every((each) => isTerminal(stateOf(each)))) return false;
   const spec = specOf(view, service);
   const isAtHome = writtenDataOf(spec, service.id).every(({ id }) => {
     const row = view.table("volume").get(id);
-    return !row?.move && (!row?.home || row.home === task.nodeId);
+    if (row?.move) return false;
+    return !row?.home || row.home === task.nodeId;
   });
   const holder = containerHolder(tasks.sort((a, b) => createdAtMs(a) - createdAtMs(b)));
-  return isAtHome && holder === task && keepsContainers(spec) && sharesContainer(service, taskSpecOf(view, task), spec);
+  if (!isAtHome || holder !== task) return false;
+  return keepsContainers(spec) && sharesContainer(service, taskSpecOf(view, task), spec);
 }
 
 /** Whether a container runs. A container that is not healthy yet counts too, because users want to find out why. */
 function hasContainer(task: Task, mayHaveExited: boolean): boolean {
   const state = stateOf(task);
-  return (
-    (state === TaskState.RUNNING || state === TaskState.STARTING || (mayHaveExited && isTerminal(state))) &&
-    Boolean(task.status?.container?.containerId)
-  );
+  if (!task.status?.container?.containerId) return false;
+  if (isTerminal(state)) return mayHaveExited;
+  return state === TaskState.RUNNING || state === TaskState.STARTING;
 }
 
+/** `slot` is what follows the dot in `web.2`: a number, a node, or the rest of a task's name. Empty: any task. */
 function matches(slot: string, task: Task, node: Node): boolean {
   if (task.slot > 0 && /^\d+$/.test(slot)) return Number(slot) === shownSlot(task);
   return ["", node.id, node.description?.hostname, taskName("", task).slice(1)].includes(slot);
 }
 
+/** Lower is better. */
 function rankOf(task: Task, node: Node): number {
   if (isTerminal(stateOf(task))) return 4;
   if (unusableReason(node)) return 3;

@@ -1,4 +1,4 @@
-// Evaluates a service from the store. One pass over its tasks gathers the facts.
+// Tells whether a service has converged. This file gathers the facts from the store, and docker/convergence.ts decides.
 
 import { millis } from "../../base/index.ts";
 import {
@@ -41,14 +41,11 @@ import { dataWaitIn } from "./volumes/help.ts";
 export function convergenceOf(view: View, service: Service, nowMs: number): Convergence {
   const spec = specOf(view, service);
   const iteration = isJob(spec) ? (service.jobStatus?.iteration ?? 0) : undefined;
-  // A canary that runs must not hide an old task that fails.
-  const isRelevant = (task: Task): boolean =>
-    service.updateStatus?.canary
-      ? roleOf(task) !== "canary" || (isWanted(task) && stateOf(task) < TaskState.RUNNING)
-      : isUpToDate(view, task) && roleOf(task) !== "canary";
   const all = [...view.table("task").by("service", service.id)];
-  const own = (iteration === undefined && !isStopped(service) ? sinceLastStop(all) : all)
-    .filter((task) => (iteration === undefined || task.jobIteration === iteration) && isRelevant(task))
+  const isActiveService = iteration === undefined && !isStopped(service);
+  const own = (isActiveService ? sinceLastStop(all) : all)
+    .filter((task) => iteration === undefined || task.jobIteration === iteration)
+    .filter((task) => isRelevant(view, service, task))
     .sort((a, b) => createdAtMs(b) - createdAtMs(a));
   const tasks = own.map((task) => taskFacts(view, task, nowMs)).reverse();
   const { UpdateStatus: update }: Partial<ServiceJson> = encodeService(service)[1];
@@ -74,7 +71,19 @@ export function convergenceOf(view: View, service: Service, nowMs: number): Conv
     nowMs,
   );
   if (isStopped(service)) return asStopped(evaluated);
-  return service.schedule && !isStaged(service) ? { ...evaluated, State: "converged", Reason: "scheduled" } : evaluated;
+  if (service.schedule && !isStaged(service)) return { ...evaluated, State: "converged", Reason: "scheduled" };
+  return evaluated;
+}
+
+/** While an update waits with canaries, the old tasks count. A canary that runs must not hide one that fails. */
+function isRelevant(view: View, service: Service, task: Task): boolean {
+  const isCanary = roleOf(task) === "canary";
+  if (!service.updateStatus?.canary) return !isCanary && isUpToDate(view, task);
+  return !isCanary || isComingUp(task);
+}
+
+function isComingUp(task: Task): boolean {
+  return isWanted(task) && stateOf(task) < TaskState.RUNNING;
 }
 
 /** A start is judged by its own tasks. Those before the stop may have failed for a cause that was repaired since. */
@@ -94,7 +103,7 @@ function asStopped({ ID, Mode, Running, IdleMs, Outcome }: Convergence): Converg
 
 function taskFacts(view: View, task: Task, nowMs: number): TaskFacts {
   const state = stateOf(task);
-  const wait = isWanted(task) && state < TaskState.RUNNING ? waitCauseOf(view, task) : undefined;
+  const wait = isComingUp(task) ? waitCauseOf(view, task) : undefined;
   const isCutShort = task.jobIteration !== undefined && wasCutShort(task, taskSpecOf(view, task));
   return {
     slot: task.slot > 0 ? shownSlot(task) : task.nodeId,
@@ -119,5 +128,6 @@ function taskFacts(view: View, task: Task, nowMs: number): TaskFacts {
 function schedulerCause(view: View, task: Task, nowMs: number): WaitCause | undefined {
   const cause = dataWaitIn(view, task, nowMs)?.cause;
   if (cause === undefined) return "unschedulable";
-  return cause === "asking" || cause === "moving" || cause === "unavailable" ? undefined : "data-unavailable";
+  const endsByItself = cause === "asking" || cause === "moving" || cause === "unavailable";
+  return endsByItself ? undefined : "data-unavailable";
 }

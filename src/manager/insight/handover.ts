@@ -14,12 +14,14 @@ export function awaitsPull(view: View, task: Task): boolean {
   if (!lacksNode(task)) return false;
   const old = predecessorOf(view, task)?.task;
   const pull = old && isServing(old) ? old.status?.container?.successorPull : undefined;
-  return (pull?.successorId === task.id && pull.error === "") || pullingNodeFor(view, task) !== undefined;
+  const isReported = pull?.successorId === task.id && pull.error === "";
+  return isReported || pullingNodeFor(view, task) !== undefined;
 }
 
 /** When one of these tasks was last told to stop, or stopped. 0: never. */
 export function lastHandoverMs(tasks: readonly Task[]): number {
-  const makesWay = (task: Task): boolean =>
-    stateOf(task) === TaskState.SHUTDOWN || (stateOf(task) === TaskState.RUNNING && !isWanted(task));
-  return tasks.reduce((last, task) => (makesWay(task) ? Math.max(last, millis(task.meta?.updatedAt)) : last), 0);
+  const isStopping = (task: Task): boolean => stateOf(task) === TaskState.RUNNING && !isWanted(task);
+  return tasks
+    .filter((task) => stateOf(task) === TaskState.SHUTDOWN || isStopping(task))
+    .reduce((last, task) => Math.max(last, millis(task.meta?.updatedAt)), 0);
 }

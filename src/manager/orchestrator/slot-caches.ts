@@ -104,8 +104,8 @@ export class SlotCaches {
 
   #readEntry(written: readonly Task[]): void {
     if (this.#entry?.written !== written) {
-      for (const [id, refs] of this.#entry?.touched ?? [])
-        for (const ref of refs) this.#caches.get(id)?.invalidate(ref);
+      // Another entry has begun, so the slots of the last one are read once more.
+      for (const refs of this.#entry?.touched.values() ?? []) for (const ref of refs) this.#touch(ref);
       this.#entry = { written, at: 0, touched: new Map() };
     }
     const { touched } = this.#entry;
@@ -125,7 +125,7 @@ function isSameHost(a: Node | undefined, b: Node | undefined): boolean {
     a.status?.addr === b.status?.addr &&
     hasDiskFault(a) === hasDiskFault(b) &&
     a.role === b.role &&
-    (a.spec === b.spec || deepEqual(a.spec, b.spec)) &&
-    (a.description === b.description || deepEqual(a.description, b.description))
+    deepEqual(a.spec, b.spec) &&
+    deepEqual(a.description, b.description)
   );
 }

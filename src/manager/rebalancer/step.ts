@@ -1,5 +1,11 @@
 // Tells whether one step of a rebalance, which moves one slot's task to another node, is still under way, is done, has
 // failed or was cancelled. The orchestrator starts and stops its tasks. Pure.
+//
+// For example, a step moves `web.2` from h1 to h2:
+//
+// 1. The step has no `taskId` yet. It waits for the orchestrator to create the new task.
+// 2. It waits while the old task runs. If the new task ends or h2 goes down, it has failed.
+// 3. The old task stops. The step is done once the new one has run for the update's monitor period and delay.
 
 import { humanDuration } from "../../base/index.ts";
 import {
@@ -57,20 +63,26 @@ export function outcomeOf(view: View, service: Service, step: RequestedStep, age
   const blocker = rolloutBlocker(view, service, []);
   if (blocker !== undefined) return { kind: "cancelled", why: blocker.text, keepsOld };
   const incomplete = { kind: "cancelled", why: "not all of its tasks are running", keepsOld } as const;
-  if (step.taskId === "") return keepsOld && slot.filter(isWanted).length === 1 ? wait : incomplete;
+  if (step.taskId === "") {
+    const runsAlone = keepsOld && slot.filter(isWanted).length === 1;
+    return runsAlone ? wait : incomplete;
+  }
   if (task === undefined) return { kind: "failed", why: "the new task was removed" };
   const why = failureOf(view, task, step, ages);
   if (why !== undefined) return { kind: "failed", why, keepsOld };
   const spec = specOf(view, service);
   if (keepsOld) {
-    if (task.desiredState !== TaskState.READY || stateOf(task) !== TaskState.READY) return wait;
+    const awaitsOldStop = task.desiredState === TaskState.READY && stateOf(task) === TaskState.READY;
+    if (!awaitsOldStop) return wait;
     const others = wantedTasks(view, service).filter(({ id }) => id !== task.id);
-    return others.length > 1 && runsEachReplica(others, replicasOf(spec) ?? 0) ? wait : incomplete;
+    const canSpareOld = others.length > 1 && runsEachReplica(others, replicasOf(spec) ?? 0);
+    return canSpareOld ? wait : incomplete;
   }
   const { monitorMs, delayMs } = effectiveUpdateConfig(spec, false);
   const hasRun = isRunning(task) && ages.runningMs >= monitorMs + delayMs;
   const isStopping = old && isOnNode(old) && view.table("node").get(old.nodeId)?.status?.state === NodeState.READY;
-  return hasRun && (!isStopping || ages.stepMs > stepDeadlineMs) ? { kind: "done" } : wait;
+  const awaitsStop = isStopping && ages.stepMs <= stepDeadlineMs;
+  return hasRun && !awaitsStop ? { kind: "done" } : wait;
 }
 
 /** The task that the step replaces, also before the orchestrator has made the new task. */
@@ -84,12 +96,13 @@ function failureOf(view: View, task: Task, { toNodeId }: RequestedStep, { stepMs
   const { err = "", message = "" } = task.status ?? {};
   if (isTerminal(stateOf(task))) return `the new task ended (${err || message})`;
   if (!isWanted(task)) return "the new task was stopped";
-  if (task.wait?.stage === WaitStage.SCHEDULER || (task.nodeId !== "" && task.nodeId !== toNodeId))
-    return "the node can no longer run the task";
+  const isPlacedElsewhere = task.nodeId !== "" && task.nodeId !== toNodeId;
+  if (task.wait?.stage === WaitStage.SCHEDULER || isPlacedElsewhere) return "the node can no longer run the task";
   const node = view.table("node").get(toNodeId);
   // A node whose daemon only restarts may still run the task.
   if (node === undefined || node.status?.state === NodeState.DOWN) return "the node is down";
   const timeoutMs = Math.max(stepDeadlineMs, startTimeoutMsOf(view, task));
-  if (stepMs < timeoutMs || (isRunning(task) && isResponsive(node))) return undefined;
+  const hasStarted = isRunning(task) && isResponsive(node);
+  if (hasStarted || stepMs < timeoutMs) return undefined;
   return `the new task did not start within ${humanDuration(timeoutMs).toLowerCase()} (${task.wait?.reason || message})`;
 }

@@ -1,5 +1,11 @@
 // Decides from the traffic that a service's canaries have received whether to promote them, to report why they wait, or
 // to do nothing. Pure.
+//
+// For example, with `skep.canary.promote-after=5m`, all clients keep their connections to the old tasks:
+//
+// 1. The canaries are *blocked*, because they get no traffic. After 20 s, the service gets a note that says so.
+// 2. After 5 minutes they are *due* for promotion, and the note becomes a warning.
+// 3. Traffic arrives. The note is removed, and they are promoted after the update's monitor period.
 
 import { type Service, UpdateState } from "../../gen/skep/v1/objects.ts";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.ts";
@@ -42,21 +48,25 @@ export function decided(service: Service, spec: ServiceSpec, observation: Traffi
   if (assessment.kind === "counting") return service;
   const afterMs = canaryPromoteAfter.of(spec);
   const promoteAt = service.updateStatus?.canary?.promoteAt;
-  const isDue =
-    afterMs === undefined
-      ? service.updateStatus?.state === UpdateState.PAUSED
-      : promoteAt !== undefined && ageMs >= afterMs;
+  const isAutomatic = afterMs !== undefined;
+  const isDue = isAutomatic
+    ? promoteAt !== undefined && ageMs >= afterMs
+    : service.updateStatus?.state === UpdateState.PAUSED;
+  const wantsPromotion = isAutomatic && isDue;
   const stored = trafficNoteOf(service);
   if (!blocksPromotion(assessment)) {
     // Traffic that has only just begun gets the time to make a canary fail.
     const isTried = !wasBlocked || forMs >= Math.min(afterMs ?? 0, effectiveUpdateConfig(spec, false).monitorMs);
-    if (isDue && isTried && afterMs !== undefined) return withCanariesPromoted(service, healthyText(spec), nowMs);
+    if (wantsPromotion && isTried) return withCanariesPromoted(service, healthyText(spec), nowMs);
     return stored ? withoutNote(service, "canary") : service;
   }
   // The stored note may be all that is left of the missed traffic. A user who promotes needs no count.
-  if (assessment.kind === "unknown" && (stored?.reason === "no-traffic" || afterMs === undefined)) return service;
-  if (stored === undefined && forMs < noteAfterMs && !(isDue && afterMs !== undefined)) return service;
-  const kind = stored?.kind === "warning" || (isDue && forMs >= warnAfterMs) ? "warning" : "waiting";
+  const needsNoUnknownNote = stored?.reason === "no-traffic" || !isAutomatic;
+  if (assessment.kind === "unknown" && needsNoUnknownNote) return service;
+  const isTooEarly = stored === undefined && forMs < noteAfterMs;
+  if (isTooEarly && !wantsPromotion) return service;
+  const isOverdue = isDue && forMs >= warnAfterMs;
+  const kind = isOverdue || stored?.kind === "warning" ? "warning" : "waiting";
   return withNote(service, noteOf(kind, assessment, service, spec), nowMs);
 }
 

@@ -15,7 +15,8 @@ export function ipv6Of({ subnet, subnet6 }: DualSubnet, ip: string): string | un
   const four = parseSubnet(subnet);
   const six = parseSubnet6(subnet6);
   const address = parseIpv4(ip);
-  return four && six && address !== undefined ? ipv6Text(six.first + BigInt(address - four.first)) : undefined;
+  if (!four || !six || address === undefined) return undefined;
+  return ipv6Text(six.first + BigInt(address - four.first));
 }
 
 /** The reverse of `ipv6Of`. Undefined: no container can have this address. */
@@ -40,7 +41,8 @@ export function subnet6Text({ first, prefix }: Pick<Cidr, "first" | "prefix">): 
 export function subnets6Overlap(a: string, b: string): boolean {
   const one = parseSubnet6(a);
   const other = parseSubnet6(b);
-  return one !== undefined && other !== undefined && (startsIn(one, other) || startsIn(other, one));
+  if (one === undefined || other === undefined) return false;
+  return startsIn(one, other) || startsIn(other, one);
 }
 
 /** The subnet that the user chose, otherwise a private /64 that follows from the network's random id. */
@@ -50,7 +52,9 @@ export function subnet6Of(id: string, spec: NetworkSpec | undefined): string | u
     .split("")
     .reduce((sum, letter) => BigInt.asUintN(56, sum * 131n + BigInt(letter.charCodeAt(0))), 0n);
   const asked = parseSubnet6(ipv6Config(spec)?.subnet ?? "");
-  return subnet6Text(asked ?? { first: (0xfdn << 120n) | (idHash << 64n), prefix: 64 });
+  // The 64 bits of the prefix are 0xfd, which marks a unique local address, and 56 bits of the hash.
+  const derived = { first: (0xfdn << 120n) | (idHash << 64n), prefix: 64 };
+  return subnet6Text(asked ?? derived);
 }
 
 export function ipv4Config(spec: NetworkSpec | undefined): IpamConfig | undefined {

@@ -58,10 +58,13 @@ function stopFirstWarning(spec: ServiceSpec): string | undefined {
 /** Warns of a healthcheck that lets a bad release keep a site down for longer than the proxy holds requests. */
 function slowHealthcheckWarning(spec: ServiceSpec): string | undefined {
   const check = spec.task?.container?.healthcheck;
-  if (!check || check.test[0] === "NONE" || !httpRoutes.of(spec) || singleWriterDataOf(spec) === undefined)
-    return undefined;
+  if (!check || check.test[0] === "NONE") return undefined;
+  const isStopFirstSite = httpRoutes.of(spec) && singleWriterDataOf(spec) !== undefined;
+  if (!isStopFirstSite) return undefined;
   // These are Docker's defaults. The old release needs one more check when it is back.
-  const seconds = Math.round((((check.retries || 3) + 1) * (millis(check.interval) || 30_000)) / 1000);
+  const retries = check.retries || 3;
+  const intervalMs = millis(check.interval) || 30_000;
+  const seconds = Math.round(((retries + 1) * intervalMs) / 1000);
   if (seconds < holdSeconds - 20) return undefined;
   return `${spec.annotations?.name} is replaced stop-first, and its health check needs ${seconds}s to reject a bad release and to accept the old one. Clients would get errors during that time. Give the health check an interval of 5s, and a start period if the program starts slowly.`;
 }
@@ -72,22 +75,24 @@ function separateDataWarning(spec: ServiceSpec, { before, hasHome }: SpecHistory
   const writers = dataWriters.of(spec);
   const isTogether = keepsReplicasTogether(spec);
   const [first] = sharedDataOf(spec, "");
-  if (first === undefined || writers === "many" || (writers === "replicas" && isTogether)) return undefined;
+  if (first === undefined || writers === "many") return undefined;
+  if (writers === "replicas" && isTogether) return undefined;
   const label = `${dataWriters.name}=replicas`;
   if (writers === "replicas")
     return `The label ${label} cannot keep the replicas of ${name} on one node, because of ${whyReplicasSpread(spec)}.`;
   const grows = (replicasOf(spec) ?? 0) > ((before && replicasOf(before)) ?? 0);
-  if (isTogether)
-    return grows || !(before && keepsReplicasTogether(before))
-      ? `The replicas of ${name} all write to the ${dataName(first.id)} on its home node, because of ${dataLabel}=pin. That corrupts a database, which needs {{.Task.Slot}} in that name. For uploads, set ${label}.`
-      : undefined;
+  if (isTogether) {
+    const wasTogether = before !== undefined && keepsReplicasTogether(before);
+    if (wasTogether && !grows) return undefined;
+    return `The replicas of ${name} all write to the ${dataName(first.id)} on its home node, because of ${dataLabel}=pin. That corrupts a database, which needs {{.Task.Slot}} in that name. For uploads, set ${label}.`;
+  }
   // The control API keeps a Compose project's replicas with their data.
   if (keepsContainers(spec) || dataPolicy.of(spec) === "prefer") return undefined;
   const wasAlone = before !== undefined && replicasOf(before) === 1;
-  const data = localDataOf(withReplicas(spec, 1), "", 1).find(
-    ({ id, isOnlyCopy }) =>
-      isOnlyCopy && sharedDataOf(spec, "").some((each) => each.id === id) && (wasAlone || hasHome?.(id)),
-  );
+  const sharedIds = new Set(sharedDataOf(spec, "").map(({ id }) => id));
+  const data = localDataOf(withReplicas(spec, 1), "", 1)
+    .filter(({ id, isOnlyCopy }) => isOnlyCopy && sharedIds.has(id))
+    .find(({ id }) => wasAlone || hasHome?.(id));
   if (data === undefined || !grows) return undefined;
   return `The replicas of ${name} do not share the ${dataName(data.id)}: a replica on another node starts without its data, and replicas on one node write to the same files. The label ${label} keeps all replicas with the data. For a database, put {{.Task.Slot}} into its name to give each replica its own.`;
 }

@@ -40,12 +40,12 @@ export function requestMatcher(filter: AccessLogFilter | undefined, site: string
   const { sinceMs = 0, untilMs = 0, statuses = [], slow = false } = filter ?? {};
   return (line) => {
     const request = outlineOf(line);
-    if ((site && request.site !== site) || request.timeMs < sinceMs || (untilMs && request.timeMs > untilMs))
-      return false;
+    if (site && request.site !== site) return false;
+    const isTooLate = untilMs !== 0 && request.timeMs > untilMs;
+    if (request.timeMs < sinceMs || isTooLate) return false;
     if (statuses.length === 0 && !slow) return true;
-    const { status } = request;
-    return (
-      (slow && isSlow(request)) || [`${status}`, `${Math.floor(status / 100)}xx`].some((s) => statuses.includes(s))
-    );
+    if (slow && isSlow(request)) return true;
+    const statusClass = `${Math.floor(request.status / 100)}xx`;
+    return statuses.includes(`${request.status}`) || statuses.includes(statusClass);
   };
 }

@@ -17,13 +17,12 @@ export function validateAcme({ directory, email, caCert, dns }: AcmeConfig): voi
   if (dns) validateDns(dns);
   if (directory !== "" && !isDirectoryUrl(directory))
     throw invalid("Directory must be a URL without a password, such as https://acme.example.com/directory");
-  if (email !== "" && (email.length > acmeTextLengthMax || !/^[\w.+'=-]+@[a-z0-9-]+(\.[a-z0-9-]+)+$/i.test(email)))
-    throw invalid("Email must be one address, such as admin@example.com");
+  if (email !== "" && !isEmail(email)) throw invalid("Email must be one address, such as admin@example.com");
   if (caCert === "") return;
   if (caCert.length > acmeRootsLengthMax) throw invalid(`CACert is longer than ${acmeRootsLengthMax} characters`);
   const roots = certificatesIn(caCert);
-  if (roots.length === 0 || roots.some((root) => readIssuer(root) === undefined) || caCert.includes("PRIVATE KEY"))
-    throw invalid("CACert must contain only PEM certificates");
+  const hasValidRoots = roots.length > 0 && roots.every((root) => readIssuer(root) !== undefined);
+  if (!hasValidRoots || caCert.includes("PRIVATE KEY")) throw invalid("CACert must contain only PEM certificates");
 }
 
 function validateDns({ domains, secret }: AcmeDns): void {
@@ -42,8 +41,13 @@ function validateDns({ domains, secret }: AcmeDns): void {
     );
 }
 
+function isEmail(text: string): boolean {
+  return text.length <= acmeTextLengthMax && /^[\w.+'=-]+@[a-z0-9-]+(\.[a-z0-9-]+)+$/i.test(text);
+}
+
 function isDirectoryUrl(text: string): boolean {
-  const url = text.length <= acmeTextLengthMax && /^https:\/\/[!-~]+$/.test(text) ? URL.parse(text) : null;
+  if (text.length > acmeTextLengthMax || !/^https:\/\/[!-~]+$/.test(text)) return false;
+  const url = URL.parse(text);
   return url?.username === "" && url.password === "";
 }
 

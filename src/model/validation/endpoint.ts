@@ -29,7 +29,8 @@ function validatePort(port: PortConfig, mode: EndpointMode): void {
 /** Refuses a wrong address. With a zone or a leading zero, older engines open the port on all addresses. */
 function validateHostIp(ip: string, mode: PublishMode): void {
   const isV6 = ip.includes(":");
-  if (!isAddress(ip) || (isV6 && /[%.]/.test(ip))) {
+  const hasZoneOrIpv4Part = isV6 && /[%.]/.test(ip);
+  if (!isAddress(ip) || hasZoneOrIpv4Part) {
     throw invalid(`HostIP "${ip}" is not an IP address like 127.0.0.1`);
   }
   if (isV6 && mode === PublishMode.INGRESS) {
@@ -50,13 +51,14 @@ function checkDuplicatePorts(ports: readonly PortConfig[]): void {
 function canShareNumber(ports: readonly PortConfig[]): boolean {
   const addresses = new Set(ports.map(({ hostIp }) => hostIp ?? ""));
   const ipv6Count = [...addresses].filter((ip) => ip.includes(":")).length;
-  const overlap =
-    addresses.size < ports.length ||
-    addresses.has("") ||
-    (addresses.has("0.0.0.0") && addresses.size - ipv6Count > 1) ||
-    (addresses.has("::") && ipv6Count > 1);
+  const ipv4Count = addresses.size - ipv6Count;
+  if (addresses.size < ports.length) return false;
+  // No address means all addresses, and a wildcard all of its family.
+  if (addresses.has("")) return false;
+  if (addresses.has("0.0.0.0") && ipv4Count > 1) return false;
+  if (addresses.has("::") && ipv6Count > 1) return false;
   const routes = ports.map(({ publishMode, targetPort }) => (publishMode === PublishMode.HOST ? 0 : targetPort));
-  return !overlap && new Set(routes).size === 1;
+  return new Set(routes).size === 1;
 }
 
 function invalid(message: string) {

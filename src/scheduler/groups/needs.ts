@@ -1,5 +1,11 @@
 // Collects the requirements of the other services in a task's group, such as their constraints and reservations, so
 // that the scheduler picks a node on which all of them fit.
+//
+// For example, a deploy creates `db`, and later `api` in the same group:
+//
+// 1. The task of `db` is scheduled before `api` exists. A label of `db` lists `api` as an *expected* member, with its
+//    constraints and reservations, so the node must fit both.
+// 2. Once `api` exists, its own spec counts instead.
 
 import { PortProtocol, PublishMode, ServiceSpec } from "../../gen/skep/v1/specs.ts";
 import {
@@ -46,8 +52,8 @@ export function groupNeedsOf(
     const needs = ruleIndexOf(view).apply(needsWithNetworks(view, spec, networkIdsOf(view, spec)), service.id, census);
     const rules = needs.affinity?.rules;
     // The group meets the affinities between its members, including those that a deploy has yet to create.
-    const list =
-      rules?.list.filter((rule) => rule.kind === "away" || (rule.serviceId && !ids.has(rule.serviceId))) ?? [];
+    const namesOutsider = (id: string | undefined) => id && !ids.has(id);
+    const list = rules?.list.filter((rule) => rule.kind === "away" || namesOutsider(rule.serviceId)) ?? [];
     const replaced = memberTasksOf(view, member, slot)
       .filter((task) => isLive(task) && isOnNode(task))
       .flatMap(({ nodeId }) => view.table("node").get(nodeId) ?? []);
@@ -61,19 +67,19 @@ export function groupNeedsOf(
       needs: { ...needs, ...idle, affinity },
     };
   };
-  const others = members.filter(
-    (each) => each !== self && !isStopped(each.service) && (each.isInPod || replicasOf(each.spec) !== 0),
-  );
-  return {
-    name: groupNameOf(members),
-    others: [...others.map(requestOf), ...(self && countsExpected ? expected(view, self, members) : [])],
-  };
+  const wantsTask = (member: GroupMember): boolean => member.isInPod || replicasOf(member.spec) !== 0;
+  const existing = members.filter((each) => each !== self && !isStopped(each.service) && wantsTask(each));
+  const requests = existing.map(requestOf);
+  if (self && countsExpected) requests.push(...expected(view, self, members));
+  return { name: groupNameOf(members), others: requests };
 }
 
 /** The value of the label, or the name of the owner. */
 export function groupNameOf(members: readonly GroupMember[]): string {
   const [first] = members;
-  return (first && groupKeyOf(first.spec) && placementGroup.of(first.spec)) || (first?.service.name ?? "");
+  if (first === undefined) return "";
+  const label = groupKeyOf(first.spec) && placementGroup.of(first.spec);
+  return label || first.service.name;
 }
 
 /** The members that do not exist yet. The list may be out of date once the service has run. */
@@ -98,6 +104,7 @@ function hasRun(view: View, { id, lastGoodRevision }: GroupMember["service"]): b
   return lastGoodRevision !== undefined || tasks.some((task) => task.status?.container?.containerId);
 }
 
+/** `isInPod`: the member is an owner or its sidecar, and so has a task beside each task of the other. */
 function expectedRequest(member: ExpectedMember, isInPod: boolean): MemberRequest {
   const { name, constraints, cpus, memory, isSidecar } = member;
   const container = { labels: isSidecar ? { [sidecarLabel.name]: name } : {} };

@@ -67,7 +67,8 @@ import { expectedNodeOf, groupNameOf, groupNeedsOf } from "./needs.ts";
 export function decidePlacement(user: DataUser, context: PlacementContext): DataPlacement {
   const { view, task } = context;
   const isSidecar = sidecarLabel.of(task ? taskSpecOf(view, task) : user.spec) !== undefined;
-  if (!isSidecar && (isGlobal(user.spec) || !isGrouped(view, user.spec))) return decideDataPlacement(user, context);
+  const isMember = !isGlobal(user.spec) && isGrouped(view, user.spec);
+  if (!isSidecar && !isMember) return decideDataPlacement(user, context);
   const key = groupKeyOf(user.spec);
   if (!context.isPlan || key === "") return new GroupDecision(user, context).choose(isSidecar);
   // A planned move of data may change the node of any group.
@@ -105,8 +106,13 @@ interface Search extends Partial<GroupNeeds> {
   readonly waived?: readonly Filter["name"][];
 }
 
+/** Whether the task waits because no node that was tried fits its group. */
 function isRefusal(placement: DataPlacement): boolean {
   return placement.kind === "wait" && placement.wait.cause === "group";
+}
+
+function lacksDirectory(placement: DataPlacement): boolean {
+  return placement.kind === "wait" && placement.wait.cause === "directory";
 }
 
 class GroupDecision {
@@ -138,7 +144,7 @@ class GroupDecision {
     return { ...placement, watched, inputs: { ...placement.inputs, group } };
   }
 
-  /** Applies the verdict to this decision's members, which are one pod. Undefined: it does not hold for them. */
+  /** Applies the verdict to one owner and its sidecars. Undefined: it does not hold for them. */
   follow(verdict: Verdict): DataPlacement | undefined {
     if ("nodeId" in verdict) {
       if (this.#node?.data && this.#node.nodeId !== verdict.nodeId) return undefined;
@@ -229,7 +235,8 @@ class GroupDecision {
     const together = this.#withGroup();
     const isRefused = isRefusal(together);
     const required = requiredMembersOf(view, this.#members, this.#user.serviceId);
-    if (required === undefined || (!isRefused && nodeIdsOfMembers(view, this.#members).length <= 1)) return together;
+    if (required === undefined) return together;
+    if (!isRefused && nodeIdsOfMembers(view, this.#members).length <= 1) return together;
     const dataNode = this.#node?.data && { nodeId: this.#node.nodeId };
     if (this.#search({ ...dataNode, ignoresOwn: true }).kind === "node") return together;
     if (task && hasStartingSource(view, required)) return this.#wait("waiting for the services in its volumes_from");
@@ -255,8 +262,9 @@ class GroupDecision {
   /** A one-off task lacks the labels of its service, so it asks the other members. */
   #expectedNode(): string | undefined {
     const { serviceId, spec } = this.#user;
+    const asksAll = spec.task?.isOneOff && !this.#node;
     return this.#members
-      .filter(({ service }) => service.id === serviceId || (spec.task?.isOneOff && !this.#node))
+      .filter(({ service }) => asksAll || service.id === serviceId)
       .flatMap((member) => expectedNodeOf(this.#context.view, member) ?? [])[0];
   }
 
@@ -271,7 +279,7 @@ class GroupDecision {
   #anywhere(): DataPlacement {
     const { view, task } = this.#context;
     const whole = this.#searchPreferred() ?? this.#search({});
-    if (whole.kind !== "wait" || whole.wait.cause !== "group" || !replacedIdOf(task)) return whole;
+    if (!isRefusal(whole) || !replacedIdOf(task)) return whole;
     const isReachable = ({ nodeId }: Task) => isResponsive(view.table("node").get(nodeId));
     const mayFreeRoom = this.#tasks(({ isInPod }) => isInPod).some((each) => isOnNode(each) && isReachable(each));
     return mayFreeRoom ? whole : this.#search({ others: [] });
@@ -296,9 +304,8 @@ class GroupDecision {
     const { spec } = this.#user;
     const there = this.#on(nodeId, `its group ${groupNameOf(this.#members)} is`, false);
     // Only one node has the directory, and nothing can move it.
-    if (there.kind === "wait" && there.wait.cause === "directory") return this.#search({ others: [] });
-    if (spec.task?.isOneOff)
-      return there.kind === "wait" && there.wait.cause === "group" ? this.#search({ others: [] }) : there;
+    if (lacksDirectory(there)) return this.#search({ others: [] });
+    if (spec.task?.isOneOff) return isRefusal(there) ? this.#search({ others: [] }) : there;
     const overlaps = task?.desiredState === TaskState.RUNNING && servingTaskBeside(view, task) !== undefined;
     const needsRoomForBoth = overlaps && !effectiveUpdateConfig(spec, false).isDefaultOrder;
     if (!this.#mustLeave(nodeId, !needsRoomForBoth)) return there;
@@ -310,7 +317,7 @@ class GroupDecision {
   #mustLeave(nodeId: string, ignoresOwn = true): boolean {
     if (this.#node?.data) return false;
     const trial = this.#search({ nodeId, ignoresOwn, waived: ["ready"] });
-    return trial.kind === "wait" && (trial.wait.cause === "group" || trial.wait.cause === "directory");
+    return isRefusal(trial) || lacksDirectory(trial);
   }
 
   /** Tries one node. A node that takes no new tasks still completes the group that it keeps. */
@@ -320,11 +327,12 @@ class GroupDecision {
     if (info === undefined) return this.#wait(`${subject} on a node that has left the swarm`);
     const awaitsMove = (): boolean => volumesToMove(view, this.#user.spec, this.#user).length > 0;
     const isUp = info.node.status?.state === NodeState.READY && !info.node.status.suspended;
-    const isKept = isUp && !info.isReady && (isBesideOwner || awaitsMove() || isOnlyPaused(info.node));
+    const takesNoNewTasks = isUp && !info.isReady;
+    const isKept = takesNoNewTasks && (isBesideOwner || awaitsMove() || isOnlyPaused(info.node));
     const search = { nodeId, others: [], waived: isKept ? (["ready"] as const) : [] };
     const placement = this.#search(search);
     if (placement.kind === "node" && isKept) placement.inputs.keptHome = nodeId;
-    if (placement.kind !== "wait" || placement.wait.cause !== "group") return placement;
+    if (!isRefusal(placement)) return placement;
     const request = this.#request(search);
     const failed = request.filters.find((filter) => !filter.passes(info, request));
     return failed

@@ -18,11 +18,13 @@ export async function findImage(request: FindImage, modules: FindModules, signal
   if (serviceName) return { number, tag: await tagStateOf(request, modules, signal).catch(() => undefined) };
   const find = async () => {
     if (isTagged) return hasTaggedImage(engine, image, signal);
-    return !(await imageTags?.isOwn(image, signal)) && engine.hasImage(image, signal);
+    if (await imageTags?.isOwn(image, signal)) return false;
+    return engine.hasImage(image, signal);
   };
   return { number, hasImage: await find().catch(() => undefined) };
 }
 
+/** Finds the image that the tag names, and whether it has *moved*: it named another when the service got its image. */
 async function tagStateOf(
   { image, serviceName, containerIds }: FindImage,
   { engine, imageTags }: FindModules,
@@ -31,15 +33,20 @@ async function tagStateOf(
   const [tag = "", digest] = image.split("@");
   const { id = "", names = [] } = (await engine.imageStore?.describe?.(tag, signal)) ?? {};
   // What Skep has pulled or built for one project must not restart another, which has chosen its own image.
-  const isSkeps = digest !== undefined && (names.some(isNameOfStoredImage) || (await imageTags?.isOwn(tag, signal)));
-  if (id === "" || isSkeps) return { imageId: "", digests: [], hasMoved: false };
+  const isSetBySkep = async () => names.some(isNameOfStoredImage) || (await imageTags?.isOwn(tag, signal));
+  const isIgnored = digest !== undefined && (await isSetBySkep());
+  if (id === "" || isIgnored) return { imageId: "", digests: [], hasMoved: false };
   const hasMoved = async (): Promise<boolean> => {
     const retagged = await Promise.all(containerIds.map(async (each) => engine.isRetagged?.(tag, each, signal)));
     if (retagged.length > 0) return retagged.includes(true);
     const seen = await imageTags?.seen.idFor(serviceName, image);
-    return seen !== undefined && seen !== id && !(digest && (await engine.imageStore?.idOf(image, signal)) === id);
+    if (seen === undefined || seen === id) return false;
+    // A tag that has moved to the service's own digest changes nothing.
+    return !digest || (await engine.imageStore?.idOf(image, signal)) !== id;
   };
-  const digests = names.flatMap((name) => (repositoryOf(name) === repositoryOf(tag) && name.split("@")[1]) || []);
+  const digests = names
+    .filter((name) => repositoryOf(name) === repositoryOf(tag))
+    .flatMap((name) => name.split("@")[1] || []);
   return { imageId: id, digests, hasMoved: await hasMoved() };
 }
 

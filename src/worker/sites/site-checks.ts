@@ -27,15 +27,19 @@ export function checkedSites(all: readonly ProxySite[]): { sites: readonly Proxy
 
 function faultOf({ name, routes, closed, redirectTo, redirectServiceId = "" }: ProxySite): string | undefined {
   if (!fits(name, namePattern)) return `the name ${goQuote(name)}`;
-  if (redirectTo !== "" && !(fits(redirectTo, originPattern) && fits(redirectServiceId, /^[\w-]*$/)))
-    return `a redirect to ${goQuote(redirectTo)}`;
+  const isSoundRedirect = fits(redirectTo, originPattern) && fits(redirectServiceId, /^[\w-]*$/);
+  if (redirectTo !== "" && !isSoundRedirect) return `a redirect to ${goQuote(redirectTo)}`;
   const bad = routes.find((route) => !isSound(route))?.path ?? closed?.paths.find((path) => !fits(path, pathPattern));
   return bad === undefined ? undefined : `the route ${goQuote(bad)}`;
 }
 
 function isSound({ path, serviceId, port, canary }: ProxyRoute): boolean {
-  const hasSoundCanary = !canary || (isPort(canary.port) && canary.share >= 0 && canary.share <= 1);
-  return fits(path, pathPattern) && fits(serviceId, /^[\w-]{1,64}$/) && isPort(port) && hasSoundCanary;
+  if (!fits(path, pathPattern) || !fits(serviceId, /^[\w-]{1,64}$/) || !isPort(port)) return false;
+  return !canary || isSoundCanary(canary);
+}
+
+function isSoundCanary({ port, share }: NonNullable<ProxyRoute["canary"]>): boolean {
+  return isPort(port) && share >= 0 && share <= 1;
 }
 
 function fits(text: string, pattern: RegExp): boolean {

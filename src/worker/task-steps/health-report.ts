@@ -22,13 +22,14 @@ export const healthReportStep: MakeTaskStep = (task, { log }) => {
       if (servesUnhealthy(spec)) reportProcess(task);
       if (!spec?.healthcheck?.test.length && !hasProbe) reportImageCheck(task);
       const { status, isWanted, probed } = task;
-      if (!isWanted || !status.container || status.state < TaskState.STARTING || status.state > TaskState.RUNNING)
-        return;
+      const isActive = status.state >= TaskState.STARTING && status.state <= TaskState.RUNNING;
+      if (!isWanted || !isActive || !status.container) return;
       // Until its first probe, this daemon knows no more than the status says.
       const health = hasProbe && !probed ? "same" : faultOf(task);
       if (health === "same") return;
       const err = health ? `${healthPrefixes[health]}${probed?.reason ?? "the health check is failing"}` : "";
-      if (health === status.container.health && (health === undefined || err === status.err)) return;
+      const hasSameReason = health === undefined || err === status.err;
+      if (health === status.container.health && hasSameReason) return;
       const { state, message } = status;
       task.report({ state, message }, { ...status, err, container: { ...status.container, health } });
       // @log A task is unhealthy but kept running, or its node cannot probe it.
@@ -44,7 +45,9 @@ function reportProcess(task: LocalTask): void {
   const { observed } = task.container;
   if (status.state !== TaskState.STARTING || status.container?.pid !== 0 || "kind" in observed) return;
   const { state } = observed;
-  if (state.kind === "running" && state.pid > 0 && (state.health === "starting" || state.health === "unchecked"))
+  if (state.kind !== "running") return;
+  const awaitsFirstCheck = state.health === "starting" || state.health === "unchecked";
+  if (state.pid > 0 && awaitsFirstCheck)
     task.report(
       { state: status.state, message: status.message },
       // A kept container had no ID when the task began to start it.
@@ -64,14 +67,18 @@ function reportImageCheck(task: LocalTask): void {
   );
 }
 
-/** The fault of health. An unhealthy task stays so until a check passes, also while it is paused or starts again. */
+/**
+ * The health to report: a fault, undefined for none, or "same" to keep the last report. An unhealthy task stays so
+ * until a check passes, also while it is paused or starts again.
+ */
 function faultOf({
   container: { observed },
   status,
   probed,
   keepsUnhealthy,
 }: LocalTask): HealthFault | "same" | undefined {
-  if ("kind" in observed || (observed.state.kind !== "running" && observed.state.kind !== "paused")) return "same";
+  if ("kind" in observed) return "same";
+  if (observed.state.kind !== "running" && observed.state.kind !== "paused") return "same";
   if (observed.state.kind === "paused" && status.err === pausedError) return "same";
   const { health } = observed.state;
   if (health === "unhealthy") return keepsUnhealthy ? "unhealthy" : "same";

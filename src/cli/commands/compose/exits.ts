@@ -41,17 +41,20 @@ export class ExitWatcher {
     const all = containers.flatMap((each) => [each.task, ...each.earlier].map((task) => ({ ...each, task })));
     const ids = new Set(all.map(({ task }) => task.ID));
     const ended = all.filter(({ task }) => hasEnded(task));
-    const exits = ended
+    const wasRunning = (task: Task): boolean => this.#running.has(task.ID);
+    // A task that a deploy has replaced is no exit, unless this watcher has seen it run.
+    const wasReplaced = ({ task, service }: Container): boolean => task.Status.State === "shutdown" && !service.Stopped;
+    const newlyEnded = ended
       .filter(({ task }) => !this.#ended.has(task.ID))
-      .filter(({ task, service }) => task.Status.State !== "shutdown" || service.Stopped || this.#running.has(task.ID))
-      .sort((a, b) => Date.parse(a.task.Status.Timestamp) - Date.parse(b.task.Status.Timestamp))
-      .concat([...this.#running.values()].filter(({ task }) => !ids.has(task.ID)));
+      .filter((each) => !wasReplaced(each) || wasRunning(each.task))
+      .sort((a, b) => Date.parse(a.task.Status.Timestamp) - Date.parse(b.task.Status.Timestamp));
+    const deleted = [...this.#running.values()].filter(({ task }) => !ids.has(task.ID));
+    const exits = [...newlyEnded, ...deleted];
+    const running = all
+      .filter(({ task }) => isRunning(task))
+      .filter(({ task }) => task.DesiredState !== "shutdown" || wasRunning(task));
     this.#ended = new Set(ended.map(({ task }) => task.ID));
-    this.#running = new Map(
-      all
-        .filter(({ task }) => isRunning(task) && (task.DesiredState !== "shutdown" || this.#running.has(task.ID)))
-        .map((each) => [each.task.ID, each]),
-    );
+    this.#running = new Map(running.map((each) => [each.task.ID, each]));
     return { containers, exits: exits.map((each) => ({ ...each, code: exitCodeOf(each.task) })) };
   }
 }
@@ -60,6 +63,8 @@ export const hasEnded = ({ Status }: Task): boolean => stateProgress(Status.Stat
 
 /** A task that was rejected, lost or removed has no code of its own, and must not look like a success. */
 export function exitCodeOf({ Status: { State, ContainerStatus } }: Task): number {
-  const isClean = State === "complete" || (State === "shutdown" && Boolean(ContainerStatus?.ContainerID));
-  return Math.max(0, ContainerStatus?.ExitCode ?? 0) || Number(!isClean);
+  const code = ContainerStatus?.ExitCode ?? 0;
+  if (code > 0) return code;
+  const wasStopped = State === "shutdown" && Boolean(ContainerStatus?.ContainerID);
+  return State === "complete" || wasStopped ? 0 : 1;
 }

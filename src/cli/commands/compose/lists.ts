@@ -52,19 +52,20 @@ export async function ps(call: ComposeCall<typeof psFlags>): Promise<void> {
     client.get<readonly Node[]>("/nodes"),
     /json|Networks/.test(flags.format ?? "") ? client.get<readonly Network[]>("/networks").catch(ignoreCliError) : [],
   ]);
+  const showsStopped = flags.all || states.length > 0;
+  const hasStopped = ({ Stopped, ServiceStatus }: Container["service"]) => Stopped && !ServiceStatus?.RunningTasks;
+  const isOrphan = (key: string) => project.services?.has(key) === false;
   const rows = containers
-    .filter(({ service }) => !service.Stopped || service.ServiceStatus?.RunningTasks || flags.all || states.length > 0)
-    .filter(
-      ({ service, key }) =>
-        (flags.all || !service.OneOffOf) && (flags.orphans !== false || project.services?.has(key) !== false),
-    )
+    .filter(({ service }) => showsStopped || !hasStopped(service))
+    .filter(({ service }) => flags.all || !service.OneOffOf)
+    .filter(({ key }) => flags.orphans !== false || !isOrphan(key))
     .map((each) => ({ ...containerRow(each, nodes, io.now()), ...detailsOf(each, networks ?? []) }))
     .filter(({ State }) => (states.length > 0 ? states.includes(State) : flags.all || State !== "exited"))
     .sort((a, b) => compareNatural(a.Name, b.Name));
-  if (flags.services || flags.quiet)
-    return io.stdout.write(
-      [...new Set(rows.map((row) => (flags.quiet ? row.ID : row.Service)))].map((text) => text && `${text}\n`).join(""),
-    );
+  if (flags.services || flags.quiet) {
+    const names = new Set(rows.map((row) => (flags.quiet ? row.ID : row.Service)));
+    return io.stdout.write([...names].map((name) => name && `${name}\n`).join(""));
+  }
   const shown = rows.map((row) => ({
     ...row,
     ID: flags["no-trunc"] ? row.ID : row.ID.slice(0, 12),
@@ -122,23 +123,13 @@ function containerRow(container: Container, nodes: readonly Node[], nowMs: numbe
   const { State: state, Timestamp, ContainerStatus, Err } = task.Status;
   const node = nodes.find(({ ID }) => ID === task.NodeID);
   const age = (time: string) => humanDuration(nowMs - Date.parse(time));
-  const isUp = isRunning(task);
-  const started = Err === pausedError ? "paused" : Err === manualStopError ? "exited" : "running";
-  const live = isUp ? started : previous?.Status.State === "failed" ? "restarting" : "created";
-  const State = stateProgress(state) > 1 ? "exited" : node?.Status.State === "down" ? "unknown" : live;
-  const isChecked = State === "running" && hasHealthCheck(task);
-  const Health =
-    State === "running" && Err?.startsWith(healthPrefixes.unhealthy)
-      ? "unhealthy"
-      : isChecked
-        ? state === "running"
-          ? "healthy"
-          : "starting"
-        : "";
+  const State = containerStateOf(container, node);
+  const Health = State === "running" ? healthOf(task) : "";
+  const healthSuffix = { "": "", starting: " (health: starting)", healthy: " (healthy)", unhealthy: " (unhealthy)" };
   const ExitCode = (State === "restarting" ? previous : task)?.Status.ContainerStatus?.ExitCode ?? 0;
   const reason = Err ?? task.Wait?.Reason;
   const texts = {
-    running: `Up ${age(Timestamp)}${Health && (Health === "starting" ? " (health: starting)" : ` (${Health})`)}`,
+    running: `Up ${age(Timestamp)}${healthSuffix[Health]}`,
     paused: `Up ${age(Timestamp)} (Paused)`,
     restarting: `Restarting (${ExitCode}) ${age(task.CreatedAt)} ago`,
     exited: state === "rejected" ? `Rejected (${reason})` : `Exited (${ExitCode}) ${age(Timestamp)} ago`,
@@ -160,6 +151,24 @@ function containerRow(container: Container, nodes: readonly Node[], nowMs: numbe
     Ports: portRanges(portsOf(container)).join(", "),
     Node: node?.Description?.Hostname ?? "",
   };
+}
+
+/** Translates the state of a task into that of a container in Docker. */
+function containerStateOf({ task, earlier: [previous] }: Container, node: Node | undefined) {
+  const { State, Err } = task.Status;
+  const hasEnded = stateProgress(State) > 1;
+  if (hasEnded) return "exited";
+  if (node?.Status.State === "down") return "unknown";
+  if (!isRunning(task)) return previous?.Status.State === "failed" ? "restarting" : "created";
+  if (Err === pausedError) return "paused";
+  return Err === manualStopError ? "exited" : "running";
+}
+
+/** For a running container. Its task counts as running only once it is healthy. */
+function healthOf(task: Task) {
+  if (task.Status.Err?.startsWith(healthPrefixes.unhealthy)) return "unhealthy";
+  if (!hasHealthCheck(task)) return "";
+  return task.Status.State === "running" ? "healthy" : "starting";
 }
 
 export async function ls({ flags, client, io }: ComposeCall<typeof lsFlags>): Promise<void> {
@@ -202,7 +211,9 @@ export async function port(call: ComposeCall<typeof portFlags>): Promise<void> {
   const names = ports.map(({ TargetPort, Protocol }) => `${TargetPort}/${Protocol}`);
   const { HostIP, PublishedPort } = ports[names.indexOf(wanted)] ?? {};
   if (!PublishedPort) throw new CliError(`no port ${wanted} for container ${container.name}: ${names.join(", ")}`);
-  io.stdout.write(`${HostIP?.includes(":") ? `[${HostIP}]` : HostIP || "0.0.0.0"}:${PublishedPort}\n`);
+  const ip = HostIP || "0.0.0.0";
+  const host = ip.includes(":") ? `[${ip}]` : ip;
+  io.stdout.write(`${host}:${PublishedPort}\n`);
 }
 
 export async function volumes(call: ComposeCall<typeof volumesFlags>): Promise<void> {

@@ -1,5 +1,11 @@
 // Finds firewall rules that name the addresses of overlay networks. The host never sees these addresses, so such a rule
 // matches no task.
+//
+// For example, `-s 10.0.1.0/24 -j DROP` is meant to block the tasks of that network:
+//
+// 1. The host sees their packets come from 169.254.202.2, so the rule is *stale*, and is reported.
+// 2. The user adds a copy with `-s 169.254.202.2`. That *successor* has the intended effect, so nothing is reported.
+
 import { contains, isSkepDevice, overlaps, prefixOf } from "../addresses.ts";
 import { type CheckResult, failure, warning } from "../diagnostic.ts";
 import type { Context, Host } from "../facts.ts";
@@ -52,9 +58,9 @@ function seesTasks(rule: FirewallRule, { side, device, seen }: Side): boolean {
 /** Whether a rule takes an old rule's place. One for a single port cannot replace one for all overlay addresses. */
 function replaces(successor: FirewallRule, rule: FirewallRule, { side, other }: Side): boolean {
   const isAsWide = successor[side].length > 0 || rule[side].every((each) => prefixOf(each) >= 24);
-  const hasSamePeers =
-    successor[other].length === 0 ||
-    (rule[other].length > 0 && rule[other].every((each) => successor[other].some((wide) => contains(wide, each))));
+  const isCovered = (range: string): boolean => successor[other].some((wide) => contains(wide, range));
+  const coversOldPeers = rule[other].length > 0 && rule[other].every(isCovered);
+  const hasSamePeers = successor[other].length === 0 || coversOldPeers;
   const hasSameEffect = successor.blocks === rule.blocks && successor.accepts === rule.accepts;
   return isAsWide && hasSamePeers && hasSameEffect && rule.hooks.isSubsetOf(successor.hooks);
 }
@@ -68,14 +74,18 @@ function staleRule(
   // A rule for another device never concerned tasks.
   if (rule[device].length > 0 && !rule[device].some(isSkepDevice)) return [];
   const isForward = rule.hooks.has("forward");
-  if (!(rule.blocks || rule.accepts) || !(isForward || (side === "source" && rule.hooks.has("input")))) return [];
+  const isInput = side === "source" && rule.hooks.has("input");
+  if (!rule.blocks && !rule.accepts) return [];
+  if (!isForward && !isInput) return [];
   const { routes = [] } = host;
   const isReal = (range: string): boolean =>
     routes.some(({ to, device: name }) => prefixOf(to) > 8 && !isSkepDevice(name) && contains(to, range));
   // A wide rule that accepts is usually meant for real hosts. Before a swarm has networks, only its pool is known.
   const closesWide = rule.blocks && isForward;
   for (const range of rule[side].filter((each) => !isReal(each))) {
-    const network = context.overlays.find(({ subnet }) => (closesWide ? overlaps : contains)(subnet, range));
+    const network = context.overlays.find(({ subnet }) =>
+      closesWide ? overlaps(subnet, range) : contains(subnet, range),
+    );
     const pool = closesWide ? context.pools.find((each) => contains(range, each)) : undefined;
     if (network === undefined && pool === undefined) continue;
     // A node of 0.10 may still have a bridge with a gateway on the host. @compat 0.10

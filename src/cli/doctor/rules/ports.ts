@@ -1,4 +1,5 @@
-// The rules for the ways between hosts: ports that are taken or blocked, and packets that are too large.
+// Checks the paths between hosts: ports that are taken or blocked, and packets that are too large. Unencrypted
+// (*plain*) overlay traffic uses `udpPort`, and the encrypted tunnel the port after it.
 import { plural } from "../../../base/index.ts";
 import { isPrivateAddress } from "../../../model/index.ts";
 import { isPublic, mtuOf, needsTunnel } from "../addresses.ts";
@@ -15,22 +16,19 @@ export function ports(host: Host, context: Context): readonly CheckResult[] {
   const udp = needsTunnel(host, context) ? udpPort + 1 : udpPort;
   const own = [...(host.isManager ? [`${host.tcpPort}/tcp`] : []), `${udp}/udp`];
   // With a public host among them, two hosts with private addresses may be in different networks.
-  const isApart = ({ from, udp: result }: Path): boolean =>
-    result === "lost" &&
-    [from, host].every(isMember) &&
-    context.hosts.some(isPublic) &&
-    !isPublic(from) &&
-    !isPublic(host);
-  const plain = inbound.filter(
-    (path) =>
-      (path.tunnel === undefined || !isEncrypted) &&
-      !isApart(path) &&
-      !host.tunnelPeers?.includes(path.from.dataPathAddress),
-  );
+  const isApart = ({ from, udp: result }: Path): boolean => {
+    const arePrivateMembers = [from, host].every((each) => isMember(each) && !isPublic(each));
+    return result === "lost" && arePrivateMembers && context.hosts.some(isPublic);
+  };
+  const usesTunnel = ({ from, tunnel }: Path): boolean => {
+    if (isEncrypted && tunnel !== undefined) return true;
+    return host.tunnelPeers?.includes(from.dataPathAddress) ?? false;
+  };
+  const plain = inbound.filter((path) => !usesTunnel(path) && !isApart(path));
+  // On a member of the swarm, Skep itself has bound these ports.
+  const mustBeFree = isMember(host) ? [] : [...new Set([...own, `${udpPort}/udp`])];
   const problems = [
-    ...(isMember(host)
-      ? []
-      : [...new Set([...own, `${udpPort}/udp`])].filter((port) => host.boundPorts.has(port)).map(taken)),
+    ...mustBeFree.filter((port) => host.boundPorts.has(port)).map(taken),
     ...blocked("tcp", `${host.address}:${host.tcpPort}`, host, inbound),
     ...blocked("udp", `${host.dataPathAddress}:${udpPort}`, host, plain),
     ...(needsTunnel(host, context) ? tunnelBlocked(host, context, isApart) : []),
@@ -41,7 +39,8 @@ export function ports(host: Host, context: Context): readonly CheckResult[] {
   ];
   const skipped = probes.skipped.get(host);
   // The nodes of a swarm probe their paths themselves, also over IPv6.
-  if (skipped !== undefined && !(skipped === noIpv4Text && isMember(host))) {
+  const probesItself = skipped === noIpv4Text && isMember(host);
+  if (skipped !== undefined && !probesItself) {
     const remedy = host.programs.has("perl")
       ? `${host.isRoot ? "Verify manually" : "Run the check as root, or verify manually"} that the other hosts reach ${own.join(" and ")}`
       : installText(host, "perl-base", "perl-interpreter");
@@ -71,18 +70,18 @@ function tunnelBlocked(
   const cut = closed.filter((path) => path.udp !== "open" || back(path)?.udp !== "open");
   // Two hosts of one cloud use its private network, and may not reach each other's public address.
   const failed = cut.filter(({ from, udp }) => !(udp === "open" && sharesRange(from, host)));
-  const readable = closed.filter((path) => !cut.includes(path) && !sharesRange(path.from, host));
+  const unencrypted = closed.filter((path) => !cut.includes(path) && !sharesRange(path.from, host));
   const address = `${host.address}:${udpPort + 1}`;
   const asUdp = (path: Path): Path => ({ ...path, udp: path.tunnel ?? "lost" });
   if (trafficEncryption === "always") {
-    // A private address says nothing about the way from another network.
-    const tested = closed.filter((path) => isPublic(host) || !(isPublic(path.from) || isApart(path)));
+    // A private address says nothing about the path from another network.
+    const tested = isPublic(host) ? closed : closed.filter((path) => !isPublic(path.from) && !isApart(path));
     return blocked("udp", address, host, tested.map(asUdp));
   }
-  if (trafficEncryption === "strict") return blocked("udp", address, host, [...failed, ...readable].map(asUdp));
+  if (trafficEncryption === "strict") return blocked("udp", address, host, [...failed, ...unencrypted].map(asUdp));
   return [
     ...blocked("udp", address, host, failed.map(asUdp)),
-    ...blocked("udp", address, host, readable.map(asUdp)).map(({ Message, Remedy = "" }) =>
+    ...blocked("udp", address, host, unencrypted.map(asUdp)).map(({ Message, Remedy = "" }) =>
       warning("traffic-readable", `${Message}, so their traffic is not encrypted`, Remedy),
     ),
   ];
@@ -127,8 +126,10 @@ export function mtu(host: Host, { hosts, probes, trafficEncryption }: Context): 
   // New networks get the smallest MTU of all nodes.
   const wanted = Math.min(...hosts.map(mtuOf).filter(Boolean));
   // The tunnel finds the MTU of its paths itself.
-  const isTunnelled = ({ from, tunnel }: Path): boolean =>
-    tunnel === "open" && trafficEncryption !== "off" && (trafficEncryption === "always" || !sharesRange(from, host));
+  const isTunnelled = ({ from, tunnel }: Path): boolean => {
+    if (tunnel !== "open" || trafficEncryption === "off") return false;
+    return trafficEncryption === "always" || !sharesRange(from, host);
+  };
   const open = probes.paths.filter((path) => path.to === host && path.udp === "open" && !isTunnelled(path));
   const narrow = open.filter(({ largestBytes }) => largestBytes < wanted);
   if (narrow.length > 0) {
@@ -137,11 +138,10 @@ export function mtu(host: Host, { hosts, probes, trafficEncryption }: Context): 
     const message = `Packets of ${wanted} bytes from ${senders} are dropped, but packets of ${largest} bytes arrive`;
     const remedy = `Set the hosts' MTU to ${largest}, or create each network with --opt com.docker.network.driver.mtu=${largest}`;
     // A swarm's networks may be small enough already. If not, its nodes warn.
-    problems.push(
-      (narrow.every(({ from }) => isMember(from)) && isMember(host) ? warning : failure)("mtu-path", message, remedy),
-    );
+    const isWithinSwarm = isMember(host) && narrow.every(({ from }) => isMember(from));
+    const report = isWithinSwarm ? warning : failure;
+    problems.push(report("mtu-path", message, remedy));
   }
-  return problems.length > 0
-    ? problems
-    : [ok(`MTU ${own}${open.length > 0 ? `. Packets of ${wanted} bytes arrive` : ""}`)];
+  if (problems.length > 0) return problems;
+  return [ok(`MTU ${own}${open.length > 0 ? `. Packets of ${wanted} bytes arrive` : ""}`)];
 }

@@ -15,17 +15,21 @@ export function checkOwnPorts(view: View, serviceId: string, spec: ServiceSpec):
   const stored = (service && specOf(view, service).endpoint?.ports) ?? [];
   for (const port of spec.endpoint?.ports ?? []) {
     const use = useOf(view, port);
-    if (use === undefined || stored.some((each) => portKey(each) === portKey(port) && useOf(view, each))) continue;
+    if (use === undefined) continue;
+    const hasItAlready = stored.some((each) => portKey(each) === portKey(port) && useOf(view, each));
+    if (hasItAlready) continue;
     throw rpcError("InvalidArgument", `port '${port.publishedPort}' is reserved for ${use}: publish another port`);
   }
 }
 
+/** What Skep needs the port for. Undefined: a service may publish it. */
 function useOf(view: View, { protocol, publishMode, publishedPort: port, hostIp }: PortConfig): string | undefined {
   const isOnHost = publishMode === PublishMode.HOST;
   if (port === nameServerPort && isOnHost && !hostIp) return "the DNS server of each node";
   const vxlan = view.cluster?.dataPathPort || defaultDataPathPort;
   // WireGuard uses the port after VXLAN's.
-  if (protocol === PortProtocol.UDP && (port === vxlan || port === vxlan + 1)) return "overlay networks";
+  const isOverlayPort = port === vxlan || port === vxlan + 1;
+  if (protocol === PortProtocol.UDP && isOverlayPort) return "overlay networks";
   if (protocol !== PortProtocol.TCP) return undefined;
   if (port === nodeRegistry.port) return "pulling stored images";
   // A worker has the managers' port free.

@@ -12,14 +12,16 @@ import { ingressOf, mayWrite, type View } from "../../../store/index.ts";
 export function withStrictPorts(view: View, asked: ServiceSpec, stored?: ServiceSpec, isRestart = false): ServiceSpec {
   const { hasStrictPorts: _, ...spec } = asked;
   if (publicPortsOf(spec).length === 0 || !mayWrite(view, "revision.spec.hasStrictPorts")) return spec;
-  const isDue = !stored || stored.hasStrictPorts || (!isRestart && replacesAllTasks(stored, spec));
-  return isDue && returnPathFault(view, spec) === undefined ? { ...spec, hasStrictPorts: true } : spec;
+  const keepsOldTasks = stored !== undefined && (isRestart || !replacesAllTasks(stored, spec));
+  if (keepsOldTasks && !stored.hasStrictPorts) return spec;
+  return returnPathFault(view, spec) === undefined ? { ...spec, hasStrictPorts: true } : spec;
 }
 
 /** Says why the replies to a client outside the task's subnets would not return to the routing mesh. */
 export function returnPathFault(view: View, spec: ServiceSpec): string | undefined {
   if (!hasPublicMeshPort(spec)) return undefined;
   const networks = spec.task?.networks.flatMap(({ target }) => view.table("network").get(target) ?? []) ?? [];
+  // Only an overlay network has a spec.
   const local = networks.find((network) => !network.spec);
   if (local) return `replies could leave through the ${local.driver} network ${local.name}`;
   const routes = networks.length > 0 ? networks : [ingressOf(view)];

@@ -5,7 +5,10 @@ import { reaches, routeKey, siteClaimsOf, stackOf } from "../../../model/index.t
 import { previewOf, specOf, type View } from "../../../store/index.ts";
 import { otherProxyClaimsOf } from "./other-proxies.ts";
 
-/** Each text follows "the preview cannot". `spec` must have its sites. */
+/**
+ * Each text follows "the preview cannot". `spec` must have its sites. A *claim* is what a service asks a proxy for: a
+ * name and a path in Skep's, a router or a rule in Traefik, or a domain name in the others.
+ */
 export function takenRouteErrors(view: View, spec: ServiceSpec, stack: string): readonly string[] {
   const claims = siteClaimsOf(spec);
   const traefik = traefikClaimsOf(spec);
@@ -46,11 +49,9 @@ function namesPreview(path: string, preview: string, other: string): boolean {
   const wordsOf = (text: string): readonly string[] => text.toLowerCase().match(/[a-z]+|\d+/g) ?? [];
   const own = wordsOf(preview).filter((word) => !wordsOf(other).includes(word));
   const number = preview.split(/[-_.]/).findLast((part) => /\d/.test(part) && !other.includes(part));
-  return (
-    path.includes(preview) ||
-    (own.length > 0 && ` ${wordsOf(path).join(" ")} `.includes(` ${own.join(" ")} `)) ||
-    (number !== undefined && path.split(/[-_./]/).includes(number))
-  );
+  const hasOwnWords = own.length > 0 && ` ${wordsOf(path).join(" ")} `.includes(` ${own.join(" ")} `);
+  const hasNumber = number !== undefined && path.split(/[-_./]/).includes(number);
+  return path.includes(preview) || hasOwnWords || hasNumber;
 }
 
 /** Traefik balances across all services of one name, and drops a router that has two definitions. */
@@ -61,6 +62,8 @@ function traefikClaimsOf({ annotations, task }: ServiceSpec): readonly string[] 
     const [, protocol, kind, name, option] =
       /^traefik\.(http|tcp|udp)\.(router|service)s\.([^.]+)\.(.*)/.exec(key) ?? [];
     if (name === undefined) return [];
-    return [`${protocol} ${kind} ${name}`, ...(protocol === "http" && option === "rule" ? [`rule ${value}`] : [])];
+    const claim = `${protocol} ${kind} ${name}`;
+    const isHttpRule = protocol === "http" && option === "rule";
+    return isHttpRule ? [claim, `rule ${value}`] : [claim];
   });
 }

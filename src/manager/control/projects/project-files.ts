@@ -23,27 +23,35 @@ export function checkSentFiles(view: View, spec: ServiceSpec, current: ServiceSp
   for (const mount of spec.task?.container?.mounts.filter((each) => each.files || mountsSentFiles(each)) ?? []) {
     const refusal = (kind: "InvalidArgument" | "NotFound" | "FailedPrecondition", fault: string) =>
       rpcError(kind, `mount ${truncate(mount.target, 300)}: ${fault}`);
-    if (mount.files && (mount.type !== MountType.BIND || !isDirectoryPath(mount.source) || mount.source.includes("{{")))
-      throw refusal("InvalidArgument", "Files needs a bind mount of a plain path");
+    const bindsPlainPath =
+      mount.type === MountType.BIND && isDirectoryPath(mount.source) && !mount.source.includes("{{");
+    if (mount.files && !bindsPlainPath) throw refusal("InvalidArgument", "Files needs a bind mount of a plain path");
     const id = sentFilesOf(mount);
     const image = id === undefined ? undefined : view.table("image").get(id);
-    if (id === undefined || (image && !holdsSentFiles(image)))
-      throw refusal("InvalidArgument", "a stored image cannot be mounted");
+    const isOtherImage = image !== undefined && !holdsSentFiles(image);
+    if (id === undefined || isOtherImage) throw refusal("InvalidArgument", "a stored image cannot be mounted");
     if (mount.image?.subpath)
       throw refusal("InvalidArgument", "project files cannot be mounted with a subpath: remove the subpath");
     const remedy = "deploy the stack from the project directory";
     if (image === undefined) throw refusal("NotFound", `the managers do not have its files: ${remedy}`);
-    if (!imageIdsOf(current).includes(id) && !(image.isReady && image.holders.length > 0))
+    const isReplicated = image.isReady && image.holders.length > 0;
+    const isNew = !imageIdsOf(current).includes(id);
+    if (isNew && !isReplicated)
       throw refusal("FailedPrecondition", `its files are not on a majority of the managers: ${remedy}`);
   }
 }
 
 export interface PathCounts {
+  /** Nodes that have files of their own at the path, rather than only those that a deploy has synced there. */
   readonly having: number;
   readonly lacking: number;
+  /** Nodes that did not respond. */
   readonly unknown: number;
+  /** A deploy has synced project files into the path. */
   readonly isSynced: boolean;
+  /** A service mounts the path, a parent or a child as writable. */
   readonly isWritten: boolean;
+  /** Identifiers that tell each node's directory from another at the same path. */
   readonly marks: readonly string[];
   readonly entries: readonly string[];
   readonly stacks: readonly string[];
@@ -91,11 +99,9 @@ function eligibleNodes(view: View, constraints: readonly Constraint[]): readonly
 
 export function stacksMounting(view: View, path: string, onlySynced = false): readonly string[] {
   const specs = [...view.table("service").all()].map((service) => specOf(view, service));
-  const mounting = specs.filter(({ task }) =>
-    task?.container?.mounts.some(
-      ({ type, source, files }) => type === MountType.BIND && source === path && (!onlySynced || files),
-    ),
-  );
+  const bindsOf = ({ task }: ServiceSpec) =>
+    task?.container?.mounts.filter(({ type, source }) => type === MountType.BIND && source === path) ?? [];
+  const mounting = specs.filter((spec) => bindsOf(spec).some(({ files }) => !onlySynced || files));
   return [...new Set(mounting.flatMap((spec) => stackOf(spec) ?? []))];
 }
 

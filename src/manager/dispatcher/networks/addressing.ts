@@ -1,5 +1,11 @@
 // Records what only the leader can know about a node's addresses: its public address behind NAT, and whether a node in
 // another private network has the same address. Pure.
+//
+// For example, h1 and h2 are behind two home routers, and both have the address 192.168.1.10:
+//
+// 1. Each gets an *inner address*, which is unique and used inside the tunnel.
+// 2. Their sessions come from their routers' public addresses, which are stored as `seenAddr`.
+// 3. h2 connects second, and finds that h1 is its *twin*. So h2 becomes *aliased*: peers know it by its inner address.
 
 import { ipv4Text } from "../../../base/index.ts";
 import { type Node, type NodeAddressing, NodeState } from "../../../gen/skep/v1/objects.ts";
@@ -15,18 +21,27 @@ export function addressingOf(view: View, before: Node, node: Node, seen?: string
   const known = before.addressing;
   if (!own) return known;
   const hasMoved = dataPathAddr !== before.description?.overlay?.dataPathAddr;
-  // A leader in the node's own network sees no NAT, so the address that another leader saw stays.
-  const seenAddr = seen && !own.addresses.includes(seen) ? seen : hasMoved && seen ? "" : (known?.seenAddr ?? "");
+  const seenAddr = seenAddrOf(seen, own.addresses, hasMoved, known);
   const innerAddr = known?.innerAddr ?? freeInnerAddress(view);
   const next = { ...node, addressing: { innerAddr, seenAddr, isAliased: !hasMoved && known?.isAliased === true } };
   // The search costs a walk over all nodes, so a node at rest in a private network skips it.
   const mayHaveTwin = !known || hasMoved || before.status?.state === NodeState.DOWN || isExposed(next);
-  const addressing = {
-    innerAddr,
-    seenAddr,
-    isAliased: dataPathAddr.includes(":") || isInnerAddress(dataPathAddr) || (mayHaveTwin && hasTwin(view, next)),
-  };
+  const lacksOwnIpv4 = dataPathAddr.includes(":") || isInnerAddress(dataPathAddr);
+  const isAliased = lacksOwnIpv4 || (mayHaveTwin && hasTwin(view, next));
+  const addressing = { innerAddr, seenAddr, isAliased };
   return deepEqual(addressing, known) ? known : addressing;
+}
+
+/** The node's address behind NAT, or "". A leader in the node's own network sees no NAT, so what another saw stays. */
+function seenAddrOf(
+  seen: string | undefined,
+  own: readonly string[],
+  hasMoved: boolean,
+  known?: NodeAddressing,
+): string {
+  if (seen && !own.includes(seen)) return seen;
+  if (seen && hasMoved) return "";
+  return known?.seenAddr ?? "";
 }
 
 /**

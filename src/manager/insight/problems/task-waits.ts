@@ -17,23 +17,30 @@ import { type SwarmFacts, startGraceMs } from "./kind.ts";
 export const refillMs = 5_000;
 const rescheduleMs = 2_000;
 
-/** What the allocator or the scheduler lacks for a task. Undefined: the task does not wait there, or its wait ends by itself. */
+/**
+ * What the allocator or the scheduler lacks for a task: its data, or `room`, which is an address or a node's capacity.
+ * Undefined: the task does not wait there, or its wait ends by itself.
+ */
 export function blockOf(task: Task, { view, nowMs }: SwarmFacts): "room" | "data" | undefined {
   const stage = task.wait && waitCauseOf(view, task).stage;
-  if (stage !== "scheduler") return stage === "allocator" ? "room" : undefined;
-  // The scheduler has yet to see that the old task has left its room.
+  if (stage === "allocator") return "room";
+  if (stage !== "scheduler") return undefined;
+  // The scheduler has yet to see that the old task has freed its capacity.
   const old = predecessorOf(view, task)?.task;
-  if (old && !isOnNode(old) && Math.abs(nowMs - lastHandoverMs([old])) < rescheduleMs) return undefined;
+  const hasJustStopped = old && !isOnNode(old) && Math.abs(nowMs - lastHandoverMs([old])) < rescheduleMs;
+  if (hasJustStopped) return undefined;
   const cause = dataWaitIn(view, task, nowMs)?.cause;
   if (cause === undefined) return "room";
-  return cause === "asking" || cause === "moving" || cause === "unavailable" ? undefined : "data";
+  const endsByItself = cause === "asking" || cause === "moving" || cause === "unavailable";
+  return endsByItself ? undefined : "data";
 }
 
-/** A wait with a known end, such as a restart delay, is as the user asked. */
+/** A wait with a known end, such as a restart delay, is intended. */
 export function isLate(task: Task, { view, nowMs }: SwarmFacts): boolean {
   if (task.status?.container?.health) return false;
   const { sinceMs, untilMs = 0, reason } = waitCauseOf(view, task);
   if (Math.abs(nowMs - sinceMs) <= graceMsOf(view, task, reason) || untilMs > nowMs) return false;
+  // The task that it replaces gets its time to stop.
   const old = predecessorOf(view, task)?.task;
   const handoverMs = lastHandoverMs(old ? [old] : []);
   const isStopping = old && !isWanted(old) && isOnNode(old);
@@ -47,12 +54,14 @@ export function isLate(task: Task, { view, nowMs }: SwarmFacts): boolean {
 /** How long a task may wait without news. A pull and a start are work, and get more time than other waits. */
 function graceMsOf(view: View, task: Task, reason: string): number {
   if (awaitsPull(view, task)) return Number.POSITIVE_INFINITY;
-  // Otherwise its node is away, or lacks something.
+  // A reason that the task's own status does not give means that its node is away, or lacks something.
   if (reason !== task.status?.message) return startGraceMs;
   const spec = taskSpecOf(view, task);
   const readiness = readinessOf(view, task);
-  // These starts have their own findings.
-  if (readiness.kind === "starting" && (readiness.closed || readiness.mayBeMigrating)) return Number.POSITIVE_INFINITY;
+  // A closed port and a long migration are reported as problems of their own.
+  const hasOwnProblem = readiness.kind === "starting" && (readiness.closed || readiness.mayBeMigrating);
+  if (hasOwnProblem) return Number.POSITIVE_INFINITY;
   if (isStartingText(reason)) return stallLimitMs + millis(spec.task?.container?.healthcheck?.startPeriod);
-  return reason === "preparing" || pullProgressIn(reason) !== undefined ? stallLimitMs : startGraceMs;
+  const isPreparing = reason === "preparing" || pullProgressIn(reason) !== undefined;
+  return isPreparing ? stallLimitMs : startGraceMs;
 }

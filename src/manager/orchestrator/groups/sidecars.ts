@@ -25,7 +25,8 @@ export function superviseSlot(context: ServiceContext, slot: SlotId, tasks: read
   const { group, service } = context;
   if (group?.followsOwner && activityOf(service).hasTasks) return superviseSidecars(context, slot, tasks);
   const last = group && !tasks.some(isWanted) ? tasks.toSorted(youngestFirst)[0] : undefined;
-  if (last?.desiredState === TaskState.SHUTDOWN && activityOf(service).startsTasks && group?.isMissed(last))
+  const isEmptySlot = last?.desiredState === TaskState.SHUTDOWN;
+  if (isEmptySlot && activityOf(service).startsTasks && group?.isMissed(last))
     return { steps: [[{ kind: "create", task: newSlotTask(context, slot, tasks) }]], requeueAfterMs: undefined };
   const result = supervise(context, tasks);
   if (!group || !tasks.some((task) => group.isApart(task))) return result;
@@ -36,18 +37,19 @@ export function superviseSlot(context: ServiceContext, slot: SlotId, tasks: read
 export function* scaleSidecars(context: ServiceContext, { live, dead }: Slots, mayGrow: boolean): Iterable<Step> {
   const { group, service, spec } = context;
   const replicas = group?.ownerSpec && replicasOf(group.ownerSpec);
-  if (replicas !== undefined && replicas !== (replicasOf(spec) ?? replicas))
+  const ownReplicas = replicasOf(spec);
+  if (replicas !== undefined && ownReplicas !== undefined && replicas !== ownReplicas)
     yield [{ kind: "replicas", serviceId: service.id, replicas }];
+  if (!mayGrow) return;
   const known = new Set([...live, ...dead].map(({ slot, nodeId }) => slot || nodeId));
-  for (const { ref } of mayGrow ? bySlot(group?.ownerTasks() ?? []) : [])
+  for (const { ref } of bySlot(group?.ownerTasks() ?? []))
     if (!known.has(ref.slot || ref.nodeId)) yield* superviseSidecars(context, ref, []).steps;
 }
 
 function superviseSidecars(context: ServiceContext, slot: SlotId, tasks: readonly Task[]): SuperviseResult {
   const all = context.group?.ownerTasks(slot) ?? [];
-  const owners = all.filter(
-    (task) => isLive(task) && (isOnNode(task) || context.isDryRun) && mayRunBeside(context, task),
-  );
+  const isPlaced = (task: Task): boolean => isOnNode(task) || Boolean(context.isDryRun);
+  const owners = all.filter((task) => isLive(task) && isPlaced(task) && mayRunBeside(context, task));
   const isSlotGone = all.every(({ desiredState }) => desiredState >= TaskState.REMOVE);
   const orphans = tasks.filter(({ ownerTaskId }) => !owners.some(({ id }) => id === ownerTaskId));
   const steps = orphans.map(isSlotGone ? removeStep : stopStep);
@@ -61,8 +63,8 @@ function superviseSidecars(context: ServiceContext, slot: SlotId, tasks: readonl
     steps.push(...result.steps);
     if (result.requeueAfterMs !== undefined) waits.push(result.requeueAfterMs);
     const left = tasksAfter(own, result.steps.flat());
-    if (!left.some(isWanted) && !slotOfTasks(pod, slot, left) && !isUnreachable(context, ownerTask))
-      steps.push(create(pod, slot, [...earlier, ...left], tasks));
+    const lacksSidecar = !left.some(isWanted) && !slotOfTasks(pod, slot, left);
+    if (lacksSidecar && !isUnreachable(context, ownerTask)) steps.push(create(pod, slot, [...earlier, ...left], tasks));
   }
   return {
     steps: steps.filter((step) => step.length > 0),
@@ -72,8 +74,9 @@ function superviseSidecars(context: ServiceContext, slot: SlotId, tasks: readonl
 
 /** The constraints of a global sidecar select nodes, as in any global service. */
 function mayRunBeside(context: ServiceContext, owner: Task): boolean {
+  if (owner.slot > 0) return true;
   const node = context.node(owner.nodeId);
-  return owner.slot > 0 || (node !== undefined && context.fits(node));
+  return node !== undefined && context.fits(node);
 }
 
 /** The task replaces the sidecar of the previous pod, so that an update counts its failure. */

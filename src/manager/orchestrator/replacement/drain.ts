@@ -32,12 +32,11 @@ export function decideDrain(context: ServiceContext, task: Task, slot: readonly 
   const younger = slot.filter((other) => other.id !== task.id && isYounger(other, task));
   const sinceMs = isDraining(node) ? millis(node?.drainingSince) : 0;
   // A change to stop-first dismisses a candidate that would have started.
-  const counts = (other: Task): boolean => hasFailed(other) || startsFirst(context, slot);
-  const tried = younger.filter(
-    (other) =>
-      isWanted(other) ||
-      (isDraining(node) && createdAtMs(other) >= sinceMs && !isGivenUp(context, other, slot) && counts(other)),
-  );
+  const wasRealTry = (other: Task): boolean => hasFailed(other) || startsFirst(context, slot);
+  const isFromThisDrain = (other: Task): boolean => isDraining(node) && createdAtMs(other) >= sinceMs;
+  const isEndedTry = (other: Task): boolean =>
+    isFromThisDrain(other) && !isGivenUp(context, other, slot) && wasRealTry(other);
+  const tried = younger.filter((other) => isWanted(other) || isEndedTry(other));
   const timeout = node?.spec?.drainTimeout;
   const timeoutMs = timeout === undefined ? drainTimeoutDefaultMs : millis(timeout);
   if (tried.length === 0) return { kind: "begin", requeueAfterMs: timeoutMs };
@@ -59,7 +58,8 @@ export function decideDrain(context: ServiceContext, task: Task, slot: readonly 
  */
 function isReplacedFirst(context: ServiceContext, task: Task, slot: readonly Task[]): boolean {
   const runs = stateOf(task) === TaskState.RUNNING && task.desiredState === TaskState.RUNNING;
-  return runs && (!context.isDryRun || startsFirst(context, slot)) && replicasOf(context.spec) !== undefined;
+  if (!runs || replicasOf(context.spec) === undefined) return false;
+  return !context.isDryRun || startsFirst(context, slot);
 }
 
 /**

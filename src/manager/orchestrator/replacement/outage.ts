@@ -48,8 +48,11 @@ export function decideOutage(context: ServiceContext, task: Task, slot: readonly
   const isLost = isLastAttempt(context, task);
   const outage = { startedAt: context.now, endedAt: undefined, ...(isLost && { isLost }) };
   const node = context.node(task.nodeId);
+  // The task of a global service has slot 0, and gets no replacement on another node.
+  const lacksReplacement = task.slot > 0 && !isLost && others.length === 0;
   if (!isStranded) {
-    const defers = isInMassFailure(node) && task.slot > 0 && !isLost && !context.ownerTask && others.length === 0;
+    // A sidecar follows its owner instead.
+    const defers = lacksReplacement && isInMassFailure(node) && !context.ownerTask;
     if (!defers) return { kind: "begin", step: [{ kind: "outage", taskId: task.id, outage }] };
     return { kind: "wait", step: [{ kind: "outage", taskId: task.id, outage: { ...outage, isDeferred: true } }] };
   }
@@ -59,7 +62,7 @@ export function decideOutage(context: ServiceContext, task: Task, slot: readonly
     return isDue ? { kind: "begin", step: undeferStep(task) } : wait;
   }
   // The replacement failed for good. The job counts the slot as over, and gives its place to another slot.
-  return !isLost && others.length === 0 && task.slot > 0 && isJob(context.spec) ? stop(task) : wait;
+  return lacksReplacement && isJob(context.spec) ? stop(task) : wait;
 }
 
 /** The step for a slot whose stranded task has its node back; empty in any other slot. */
@@ -73,12 +76,13 @@ export function endOutage(context: ServiceContext, slot: readonly Task[]): Step 
   const isComplete = stateOf(task) === TaskState.COMPLETE;
   const isReplaced = others.some((other) => hasStarted(context, other) || hasLostHome(context, task));
   if (!isComplete && isReplaced) return [...end, ...stopStep(task)];
-  const isDue = isReplacedAnyway(context, task, slot);
+  const keepsReplacement = isReplacedAnyway(context, task, slot);
+  const unneeded = others.filter((other) => !keepsReplacement || isTaskDirty(context, other));
   // A stopped replacement would be the slot's youngest task, and would hide how the kept task ends. So it is removed.
   // Only an attempt of a job stays, because it may have done a part of the work.
   const dismiss = (other: Task): Step =>
     isJob(context.spec) && isAttempt(other) ? stopStep(other) : removeStep(other);
-  return [...end, ...others.filter((other) => !isDue || isTaskDirty(context, other)).flatMap(dismiss)];
+  return [...end, ...unneeded.flatMap(dismiss)];
 }
 
 /** The slot's other wanted tasks. The completed tasks of a job's earlier runs stay wanted, and do not count. */
@@ -93,7 +97,8 @@ function isFurther(a: Task, b: Task): boolean {
 
 /** Whether a task has started. A short task of a job may be seen only when it has completed. */
 function hasStarted(context: ServiceContext, task: Task): boolean {
-  return isCompletion(context, task) || (stateOf(task) === TaskState.RUNNING && !isUnreachable(context, task));
+  if (isCompletion(context, task)) return true;
+  return stateOf(task) === TaskState.RUNNING && !isUnreachable(context, task);
 }
 
 /**
@@ -106,9 +111,10 @@ function hasLostHome(context: ServiceContext, task: Task): boolean {
 }
 
 function hasNodeReturned(context: ServiceContext, task: Task): boolean {
-  if (task.outage === undefined || task.outage.endedAt !== undefined || isFromEarlierIteration(context, task))
-    return false;
-  return isCompletion(context, task) || (roleOf(task) === "stranded" && isResponsive(context.node(task.nodeId)));
+  const isInOutage = task.outage !== undefined && task.outage.endedAt === undefined;
+  if (!isInOutage || isFromEarlierIteration(context, task)) return false;
+  if (isCompletion(context, task)) return true;
+  return roleOf(task) === "stranded" && isResponsive(context.node(task.nodeId));
 }
 
 function isCompletion(context: ServiceContext, task: Task): boolean {

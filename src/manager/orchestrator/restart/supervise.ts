@@ -120,9 +120,12 @@ export function supervise(context: ServiceContext, tasks: readonly Task[]): Supe
  * tells the next start which tasks are not its own, so a replica that has only just crashed gets it too.
  */
 function stopAll(tasks: readonly Task[]): readonly Step[] {
-  const getsReason = (task: Task): boolean => isLive(task) || (task.jobIteration === undefined && hasFailed(task));
+  const isOfJob = (task: Task): boolean => task.jobIteration !== undefined;
+  const isCompletion = (task: Task): boolean => isOfJob(task) && stateOf(task) === TaskState.COMPLETE;
+  const isCrashedReplica = (task: Task): boolean => !isOfJob(task) && hasFailed(task);
+  const getsReason = (task: Task): boolean => isLive(task) || isCrashedReplica(task);
   return tasks
-    .filter((task) => isWanted(task) && (task.jobIteration === undefined || stateOf(task) !== TaskState.COMPLETE))
+    .filter((task) => isWanted(task) && !isCompletion(task))
     .map((task) => stopStepWithReason(getsReason(task) ? stopReason : undefined, task));
 }
 
@@ -137,16 +140,22 @@ function endBackoff(context: ServiceContext, task: Task): Decision {
 /** Handles a task that has ended, or that belongs to a state of the service which is over. */
 function handleEnd(context: ServiceContext, task: Task, slot: readonly Task[]): Decision {
   const state = stateOf(task);
-  if (isJob(context.spec) && (state === TaskState.COMPLETE || isFromEarlierIteration(context, task)))
-    return { step: finishJobRun(context, task) };
-  if (isTerminal(state) && isGivenUp(context, task, slot))
-    return { step: [...countEarlyEnd(context, task), ...fallBack(context, task, slot)] };
-  // An orphan's node was removed while the task ran there.
-  if (state === TaskState.ORPHANED || (isTerminal(state) && endedInOutage(task)))
-    return { step: replaceAtOnce(context, "outage", task, slot) };
-  if (isTerminal(state)) return handleExit(context, task, slot);
+  if (isJob(context.spec)) {
+    const isOver = state === TaskState.COMPLETE || isFromEarlierIteration(context, task);
+    if (isOver) return { step: finishJobRun(context, task) };
+  }
+  if (isTerminal(state)) return handleTerminal(context, task, slot);
   if (mustBePreparedAgain(context, task)) return { step: replaceAtOnce(context, "update", task, slot) };
   return correctWaitingTask(context, task, slot);
+}
+
+function handleTerminal(context: ServiceContext, task: Task, slot: readonly Task[]): Decision {
+  if (isGivenUp(context, task, slot))
+    return { step: [...countEarlyEnd(context, task), ...fallBack(context, task, slot)] };
+  // An orphan's node was removed while the task ran there.
+  if (stateOf(task) === TaskState.ORPHANED || endedInOutage(task))
+    return { step: replaceAtOnce(context, "outage", task, slot) };
+  return handleExit(context, task, slot);
 }
 
 function handleProgress(context: ServiceContext, task: Task, slot: readonly Task[]): Decision {
@@ -156,7 +165,7 @@ function handleProgress(context: ServiceContext, task: Task, slot: readonly Task
 
 /** Whether a staged service's task has started or has an old spec. It is replaced without a rolling update. */
 function mustBePreparedAgain(context: ServiceContext, task: Task): boolean {
-  // A pod that does not serve yet gets the sidecar's new spec at once.
+  // A sidecar whose owner does not serve yet gets its new spec at once.
   if (context.ownerTask && stateOf(context.ownerTask) < TaskState.RUNNING)
     return isTaskDirty(context, task) && !isHalted(context) && !isUnreachable(context, task);
   if (activityOf(context.service).startsTasks) return false;
@@ -175,9 +184,12 @@ function monitorTask(context: ServiceContext, task: Task, isUnplaced = false): D
  * still runs is removed. A scheduled job only stops it, to keep its logs.
  */
 function finishJobRun(context: ServiceContext, task: Task): Step {
-  if (!isTerminal(stateOf(task)))
-    return context.service.schedule && isAttempt(task) ? stopStep(task) : removeStep(task);
-  return isFromEarlierIteration(context, task) && stateOf(task) !== TaskState.COMPLETE ? stopStep(task) : [];
+  if (!isTerminal(stateOf(task))) {
+    const keepsLogs = context.service.schedule && isAttempt(task);
+    return keepsLogs ? stopStep(task) : removeStep(task);
+  }
+  if (stateOf(task) === TaskState.COMPLETE) return [];
+  return isFromEarlierIteration(context, task) ? stopStep(task) : [];
 }
 
 /** The task ended by itself. It stays as history, and a replacement follows if the policy allows it. */
@@ -215,7 +227,7 @@ function handleDelayed(context: ServiceContext, task: Task, slot: readonly Task[
 }
 
 /**
- * Whether a start-first slot that goes back may start the task beside its only other one, which stops. Nothing serves
+ * Whether a start-first slot that rolls back may start the task beside its only other one, which stops. Nothing serves
  * meanwhile.
  */
 function mayHurry(context: ServiceContext, task: Task, slot: readonly Task[]): boolean {
@@ -233,8 +245,9 @@ function mayHurry(context: ServiceContext, task: Task, slot: readonly Task[]): b
 function recordRunningSince(context: ServiceContext, task: Task): Step {
   const restart = task.restart;
   if (stateOf(task) !== TaskState.RUNNING || restart === undefined || restart.runningSince !== undefined) return [];
-  const isWatched = isHalted(context) || (isUpdating(context.service) && isCreatedByUpdate(context, task));
-  if (restart.backoffMs === 0 && !isWatched && task.drainedFrom.length === 0) return [];
+  const isFromThisUpdate = isUpdating(context.service) && isCreatedByUpdate(context, task);
+  const isMonitored = isFromThisUpdate || isHalted(context) || task.drainedFrom.length > 0;
+  if (restart.backoffMs === 0 && !isMonitored) return [];
   const runningSince = task.status?.appliedAt ?? task.status?.timestamp ?? context.now;
   return [{ kind: "record", taskId: task.id, restart: { ...restart, runningSince } }];
 }

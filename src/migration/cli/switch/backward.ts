@@ -1,5 +1,14 @@
 // Decides the next step in returning a group of services from Skep to Docker Swarm, from any point of its migration.
-// forward.ts explains the terms. Pure.
+// Pure.
+//
+// An *exclusive* service must never run in both swarms, and an *overlapping* one may. A service is *parked* in Docker
+// while it has no replicas there, and *held* in Skep while its tasks may not start. For example, `web` overlaps, and
+// `db` is exclusive:
+//
+// 1. `restoreOverlapping` starts `web` in Docker, while Skep still serves it.
+// 2. `stopExclusive` closes Skep's ports, and stops `db` in Skep.
+// 3. `restoreExclusive` starts `db` in Docker.
+// 4. `leaveSkep` stops `web` in Skep, and waits until Docker runs both.
 
 import { isParked } from "../../docker/index.ts";
 import { isReturning, isUnplaced, replicasOf } from "./docker-specs.ts";
@@ -33,34 +42,35 @@ function restoreOverlapping(view: GroupView): Step | undefined {
   const parked = overlapping.filter(needsRestoring);
   const isServing = view.services.some(({ skep }) => skep && skep.Ports !== "held");
   const limitMs = exclusive.length > 0 ? headStartMs : undefined;
+  const needsSockets = isServing && parked.some(hasPorts);
+  const needsBalancers = isServing && exclusive.length === 0 && overlapping.some(hasPorts);
   return firstOpen(
     view,
     forAny(open, (some) => switchAll(some, () => ({ Ports: "rules" }))),
-    isServing && parked.some(hasPorts) && wait("close sockets", parked, "closing Skep's sockets", spreadMs),
+    needsSockets && wait("close sockets", parked, "closing Skep's sockets", spreadMs),
     forAny(parked, (services): Step => ({ kind: "restore", services })),
     isServing &&
       forAny(overlapping.filter(isUnhealthy), (some) =>
         wait("start overlapping", some, "starting % in Docker", limitMs),
       ),
-    isServing &&
-      exclusive.length === 0 &&
-      overlapping.some(hasPorts) &&
-      wait("balance", overlapping, "waiting for Docker's load balancers", spreadMs),
+    needsBalancers && wait("balance", overlapping, "waiting for Docker's load balancers", spreadMs),
   );
 }
 
 function stopExclusive(view: GroupView): Step | undefined {
   const { exclusive, jobs } = partsOf(view);
   const exclusiveOrJobs = [...exclusive, ...jobs];
-  const active = view.services.filter(
-    (service) =>
-      service.skep && (service.skep.Ports !== "held" || (!service.skep.Held && exclusiveOrJobs.includes(service))),
-  );
+  const active = view.services.filter((service) => {
+    if (!service.skep) return false;
+    const mustStop = !service.skep.Held && exclusiveOrJobs.includes(service);
+    return service.skep.Ports !== "held" || mustStop;
+  });
   const stopping = exclusiveOrJobs.filter(({ skep }) => (skep?.Stopping ?? 0) > 0);
   // Somebody has revived or scaled these services. Their tasks would start on any node.
-  const revived = exclusive.filter(({ docker, skep }) =>
-    docker && isParked(docker.Spec) ? replicasOf(docker.Spec) > 0 : docker && skep?.Held === false,
-  );
+  const revived = exclusive.filter(({ docker, skep }) => {
+    if (!docker) return false;
+    return isParked(docker.Spec) ? replicasOf(docker.Spec) > 0 : skep?.Held === false;
+  });
   const imported = view.services.filter(({ skep }) => skep !== undefined);
   return firstOpen(
     view,
@@ -89,22 +99,23 @@ function restoreExclusive(view: GroupView): Step | undefined {
 function leaveSkep(view: GroupView): Step | undefined {
   const { exclusive, overlapping } = partsOf(view);
   const lasting = [...exclusive, ...overlapping];
-  const free = view.services.filter(({ skep }) => skep?.Held === false);
+  const unheld = view.services.filter(({ skep }) => skep?.Held === false);
   // A service is not tidy while `docker service rollback` would park or pin it.
   const untidy = lasting.filter(({ docker }) =>
     [docker?.Spec, docker?.PreviousSpec].some((spec) => spec && (isParked(spec) || isReturning(spec))),
   );
   return firstOpen(
     view,
-    free.some(hasPorts) && wait("drain", free, "draining requests to Skep", spreadMs),
-    forAny(free, (some) => switchAll(some, () => ({ Held: true }))),
+    unheld.some(hasPorts) && wait("drain", unheld, "draining requests to Skep", spreadMs),
+    forAny(unheld, (some) => switchAll(some, () => ({ Held: true }))),
     forAny(lasting.filter(isUnhealthy), (some) => wait("start", some, "starting % in Docker")),
     forAny(untidy, (services): Step => ({ kind: "tidy", services })),
   );
 }
 
 function needsRestoring({ docker }: ServiceView): boolean {
-  return docker !== undefined && (isParked(docker.Spec) || isUnplaced(docker.Spec));
+  if (docker === undefined) return false;
+  return isParked(docker.Spec) || isUnplaced(docker.Spec);
 }
 
 /** Whether Docker runs too few tasks. The user may have scaled the service down in Docker. */

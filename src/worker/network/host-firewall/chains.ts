@@ -4,6 +4,7 @@ import { unknownRule } from "./native-rules.ts";
 
 const jump = "-j SKEP-FORWARD";
 const outputJump = "-j SKEP-OUTPUT";
+/** A rule that blocks or diverts all packets to link-local addresses, at which the host reaches its tasks. */
 const linkLocalRule = /(?<!! )-d 169\.254\.0\.0\/16 .*-[jg] (?!ACCEPT|LOG|RETURN)/;
 /** Such a rule was written for certain users or ports, and so keeps its effect on them. */
 const selective = /(?<!! )--([ug]id-owner|[ds]ports?) /;
@@ -38,8 +39,10 @@ export function movedJump(listing: string): string | undefined {
 export function movedOutputJump(listing: string): string | undefined {
   const chains = rulesOf(listing);
   const seen = new Set<string>();
+  // Whether the rule, or a chain that it jumps to, would block the host's packets to its tasks.
   const covers = (rule: string): boolean => {
-    if (dropsAll.test(rule) || (linkLocalRule.test(rule) && !selective.test(rule))) return true;
+    const blocksLinkLocal = linkLocalRule.test(rule) && !selective.test(rule);
+    if (dropsAll.test(rule) || blocksLinkLocal) return true;
     const chain = /^-[jg] (\S+)$/.exec(rule)?.[1];
     if (chain === undefined || seen.has(chain)) return false;
     seen.add(chain);
@@ -50,8 +53,9 @@ export function movedOutputJump(listing: string): string | undefined {
   const end = others.findIndex(covers);
   const place = end < 0 ? others.length : end;
   const at = output.indexOf(outputJump);
+  if (at < 0 || at === place) return undefined;
   // A rule whose condition is unknown may be one that covers Skep's addresses.
-  if (at < 0 || at === place || (at < place && listing.includes(unknownRule))) return undefined;
+  if (at < place && listing.includes(unknownRule)) return undefined;
   return `*filter\n-D OUTPUT ${outputJump}\n-I OUTPUT ${place + 1} ${outputJump}\nCOMMIT\n`;
 }
 

@@ -1,8 +1,15 @@
 // The ports that stay open although the firewall would close them, because they were open before Skep applied its rules:
 // at an upgrade from a release that did not, or in Docker's swarm. Each is a problem until the user decides.
 //
-// A port is kept for one service. It follows the firewall for good once that admits strangers in every zone, or has a new
-// rule that names the port and restricts it. So `ufw allow 5432/tcp` behind an older `ufw deny 5432` closes nothing.
+// A port is kept for one service. A *stranger* is a client that no rule names. For example, a database has published
+// 5432, and ufw denies all incoming traffic:
+//
+// 1. At the upgrade, `portsToKeep` lists 5432, which stays open to everyone.
+// 2. The user runs `ufw allow from 10.0.0.5 to any port 5432`. That is a new rule which names the port and restricts
+//    it, so `stillKept` drops the port, and the firewall applies from now on.
+//
+// A port is also dropped once the firewall admits strangers in every zone. So `ufw allow 5432/tcp` behind an older
+// `ufw deny 5432` closes nothing.
 
 import type { InputRule, InputRules } from "./rules.ts";
 import { userChains } from "./ufw.ts";
@@ -27,11 +34,9 @@ export function portsToKeep(rules: InputRules, open: readonly PublishedPort[]): 
 
 export function stillKept(rules: InputRules, kept: readonly KeptPort[]): readonly KeptPort[] {
   const restricts = ({ target, holdsForStranger }: InputRule): boolean => target !== "accept" || !holdsForStranger;
-  return kept.filter(
-    (port) =>
-      !admitsStrangers(rules, port) &&
-      !rulesFor(rules, port).some((rule) => restricts(rule) && !port.rules.includes(rule.text)),
-  );
+  const hasNewRestriction = (port: KeptPort): boolean =>
+    rulesFor(rules, port).some((rule) => restricts(rule) && !port.rules.includes(rule.text));
+  return kept.filter((port) => !admitsStrangers(rules, port) && !hasNewRestriction(port));
 }
 
 export function keyOf({ protocol, number, serviceId }: PublishedPort): string {
@@ -40,8 +45,7 @@ export function keyOf({ protocol, number, serviceId }: PublishedPort): string {
 
 /** With `IPV6=no`, ufw has no rules for IPv6, and the host has no IPv6 traffic. */
 function admitsStrangers(rules: InputRules, port: PublishedPort): boolean {
-  const hasIpv6 = port.isHostPort && (rules.owner === "firewalld" || rules.ipv6.has(userChains.ipv6));
-  return [rules, ...rules.zones].every(
-    ({ ipv4, ipv6 }) => verdictOn(ipv4, port).isOpen && (!hasIpv6 || verdictOn(ipv6, port).isOpen),
-  );
+  const hasIpv6Rules = rules.owner === "firewalld" || rules.ipv6.has(userChains.ipv6);
+  const families = port.isHostPort && hasIpv6Rules ? (["ipv4", "ipv6"] as const) : (["ipv4"] as const);
+  return [rules, ...rules.zones].every((zone) => families.every((family) => verdictOn(zone[family], port).isOpen));
 }

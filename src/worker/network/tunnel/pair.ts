@@ -1,5 +1,12 @@
 // Decides whether this node sends its frames to one peer through the tunnel. Each end decides for itself. Pure.
 //
+// A *pair* is this node and that peer, in one of four states:
+//
+// - `new`: not decided yet.
+// - `encrypted`: frames go through the WireGuard tunnel.
+// - `private`: frames are unencrypted, and stay in a private network.
+// - `plain`: frames are unencrypted, and may leave it.
+//
 //   new ────────► encrypted    a handshake; nothing but a user's change leads back
 //    ├──────────► private      a handshake at the peer's private address
 //    └► plain ──► encrypted    no handshake in time, and later a handshake
@@ -47,13 +54,16 @@ export function nextPair(before: Pair | undefined, own: Peer, peer: Peer, eviden
   if (fixed) return { state: fixed, addresses };
   const isLocal = mayShareNetwork(own, peer);
   const allowsPrivate = mayBePrivate(own, peer);
+  const hasSameAddresses = addresses === before?.addresses;
   let state = before?.state ?? "new";
   if (before?.state === "encrypted") {
     if (!before.isForced || !allowsPrivate) return before;
     state = "plain";
   }
-  if (state === "private" && (!allowsPrivate || addresses !== before?.addresses)) state = isLocal ? "plain" : "new";
-  if (state === "private") return { state, addresses };
+  if (state === "private") {
+    if (allowsPrivate && hasSameAddresses) return { state, addresses };
+    state = isLocal ? "plain" : "new";
+  }
   if (state === "plain" && allowsPrivate && evidence.plainPath !== "lost")
     return { state: evidence.plainPath === "answers" ? "private" : state, addresses };
   if (evidence.handshakeAt !== undefined) {
@@ -63,12 +73,13 @@ export function nextPair(before: Pair | undefined, own: Peer, peer: Peer, eviden
   }
   if (mustEncrypt(own, peer)) {
     // A pair that has moved to other addresses has no running traffic there.
-    const isRunning = evidence.isSwitching && addresses === before?.addresses;
+    const isRunning = evidence.isSwitching && hasSameAddresses;
     const maySwitch = isRunning && own.key && peer.key && peer.isUp;
     return { state: maySwitch ? state : "new", addresses };
   }
-  const hasNoHope = evidence.isOverdue || !own.key || !peer.key;
-  return { state: state === "new" && hasNoHope && mayBePlain(own, peer) ? "plain" : state, addresses };
+  const expectsNoHandshake = evidence.isOverdue || !own.key || !peer.key;
+  const fallsBack = state === "new" && expectsNoHandshake && mayBePlain(own, peer);
+  return { state: fallsBack ? "plain" : state, addresses };
 }
 
 /** This node's host at the time of the decision. */
@@ -82,8 +93,12 @@ export function fixedStateOf(own: Peer, peer: Peer): "plain" | "private" | undef
   if (!own.facts || !peer.facts) return "plain";
   const { encryption } = own.facts;
   const isPublic = ({ host }: Peer): boolean => !isPrivateAddress(host) && !isInnerAddress(host);
-  if (!mayShareNetwork(own, peer)) return encryption === "off" && isPublic(own) && isPublic(peer) ? "plain" : undefined;
-  return own.facts.isExposed || peer.facts.isExposed ? undefined : "private";
+  if (!mayShareNetwork(own, peer)) {
+    const areBothPublic = isPublic(own) && isPublic(peer);
+    return encryption === "off" && areBothPublic ? "plain" : undefined;
+  }
+  const isEitherExposed = own.facts.isExposed || peer.facts.isExposed;
+  return isEitherExposed ? undefined : "private";
 }
 
 /** Whether the user should know that the pair's frames are plain. */
@@ -115,10 +130,10 @@ export function mayShareNetwork(own: Peer, peer: Peer): boolean {
   return isPrivateAddress(own.host) && isPrivateAddress(peer.host);
 }
 
-/** Plain frames pass no NAT, and reach no inner address. */
+/** Plain frames pass no NAT, and reach no inner address, which a node has only inside the tunnel. */
 function mayBePlain(own: Peer, peer: Peer): boolean {
   if (mayShareNetwork(own, peer)) return true;
-  const isHidden = ({ host, facts }: Peer): boolean =>
-    isInnerAddress(host) || (isPrivateAddress(host) && Boolean(facts?.outsideAddrs.length));
+  const isBehindNat = ({ host, facts }: Peer): boolean => isPrivateAddress(host) && Boolean(facts?.outsideAddrs.length);
+  const isHidden = (node: Peer): boolean => isInnerAddress(node.host) || isBehindNat(node);
   return !isHidden(own) && !isHidden(peer);
 }

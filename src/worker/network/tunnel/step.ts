@@ -1,5 +1,13 @@
 // The state machine of the paths to all peers. A step advances each session (watch.ts) and each pair (pair.ts), and
 // derives the plan for the kernel (plan.ts). Pure: paths.ts makes the observations and carries out the effects.
+//
+// A *link* is all that this node knows of one peer. Its *watch* follows their WireGuard session, and its *pair* says
+// whether their traffic uses the tunnel. For example, a peer with two addresses joins:
+//
+// 1. `nextLinks` creates a link, whose pair is `new`. The session tries the peer's best address.
+// 2. No handshake comes, so `nextWatch` returns a *retry* at the second address.
+// 3. The handshake succeeds there, and `nextLink` makes the pair `encrypted`.
+// 4. The session is now a *detour*, since the peer has a better address. scout.ts keeps testing that one.
 
 import { isPrivateAddress } from "../../../model/index.ts";
 import type { PathHealth } from "../path-probe.ts";
@@ -86,6 +94,7 @@ export function step(before: PathsState, seen: Observations): Step {
   const isSwitching = enforced !== undefined && nowMs < enforced.sinceMs + handshakeMs;
   const { links, retries } = own ? nextLinks(before, { ...seen, own, isSwitching }) : { links: [], retries: [] };
   const plan = own ? planOf(own, links, nowMs) : planWithoutOwnRow(nodes, seen.dataPathAddr);
+  const hasLostSession = ({ peer, watch }: Link) => watch?.session && sessions && !sessions.has(peer.key ?? "");
   const saved = ({ peer }: Link): SavedPair | undefined => savedPairOf(before, peer);
   const mtuOf = (pair: SavedPair | undefined): number => pair?.mtu ?? Number.POSITIVE_INFINITY;
   return {
@@ -101,7 +110,7 @@ export function step(before: PathsState, seen: Observations): Step {
     },
     retries,
     detours: own && sessions ? detoursOf(own, links, seen) : [],
-    isAltered: before.links.some(({ peer, watch }) => watch?.session && sessions && !sessions.has(peer.key ?? "")),
+    isAltered: before.links.some(hasLostSession),
     encrypted: links.filter((link) => link.pair.state === "encrypted" && saved(link)?.state !== "encrypted"),
     narrowed: links.filter((link) => mtuOf(link.pair) < mtuOf(saved(link))),
     widened: links.filter((link) => mtuOf(link.pair) > mtuOf(saved(link))),
@@ -158,8 +167,10 @@ function nextLinks(before: PathsState, context: Context): { links: readonly Link
   const retries: Retry[] = [];
   for (const peer of nodes.filter(({ host }) => host !== own.host)) {
     const saved = savedPairOf(before, peer);
-    const isWanted = (peer.hasEncryptedNetwork && own.hasEncryptedNetwork) || !fixedStateOf(own, peer);
-    if (!isWanted || !own.key || !peer.key || keys.has(peer.key)) {
+    const sharesEncryptedNetwork = peer.hasEncryptedNetwork && own.hasEncryptedNetwork;
+    const needsTunnel = sharesEncryptedNetwork || !fixedStateOf(own, peer);
+    // WireGuard has one session for each key.
+    if (!needsTunnel || !own.key || !peer.key || keys.has(peer.key)) {
       links.push(nextLink(peer, saved, undefined, context));
       continue;
     }
@@ -206,7 +217,8 @@ function nextLink(peer: Peer, before: SavedPair | undefined, watch: Watch | unde
   const { tunnelMtu = Number.POSITIVE_INFINITY, widenedMtu } = healthOf(peer.host, true) ?? {};
   const mtu = widenedMtu ?? Math.min(before?.mtu ?? tunnelMtu, tunnelMtu);
   const pair = { ...next, worked, mtu: Number.isFinite(mtu) ? mtu : undefined };
-  const isChangingOver = pair.state === "encrypted" && (before?.state === "plain" || before?.state === "private");
+  const wasUnencrypted = before?.state === "plain" || before?.state === "private";
+  const isChangingOver = wasUnencrypted && pair.state === "encrypted";
   return {
     peer,
     pair,
@@ -225,10 +237,12 @@ function endpointsOf(peer: Peer, pair: SavedPair | undefined, context: Context):
   const port = context.udpPort + 1;
   // Two nodes that use their private network must not move to the internet.
   const isPlainHere = pair?.state === "plain" && healthOf(peer.host, false)?.state !== "none";
-  if (pair?.state === "private" || (isPlainHere && mayShareNetwork(own, peer))) return [`${peer.host}:${port}`];
+  const worksLocally = isPlainHere && mayShareNetwork(own, peer);
+  if (pair?.state === "private" || worksLocally) return [`${peer.host}:${port}`];
   return candidatesOf(own, withDialled(peer, context), port, pair?.worked ?? []);
 }
 
+/** Adds the addresses at which this node has reached the peer as a manager. */
 function withDialled(peer: Peer, { managerHosts }: Observations): Peer {
   const dialled = (peer.facts && managerHosts?.(peer.facts.nodeId)) ?? [];
   return { ...peer, facts: peer.facts && { ...peer.facts, outsideAddrs: [...peer.facts.outsideAddrs, ...dialled] } };

@@ -67,12 +67,13 @@ function boundsError(entries: number, bytes: number): string | undefined {
 function entryError({ name, type, size }: Header, kinds: ReadonlyMap<string, unknown>): string | undefined {
   const isRoot = name === sentRootName;
   // The engine would follow a link in the place of the mounted path.
-  if (type !== "file" && type !== "directory" && (isRoot || type !== "symlink")) return "is not a file or directory";
-  if (!Number.isSafeInteger(size) || size < 0 || (type !== "file" && size !== 0)) return "has an invalid size";
+  const isInnerLink = type === "symlink" && !isRoot;
+  if (type !== "file" && type !== "directory" && !isInnerLink) return "is not a file or directory";
+  const hasValidSize = type === "file" ? Number.isSafeInteger(size) && size >= 0 : size === 0;
+  if (!hasValidSize) return "has an invalid size";
   if (kinds.has(name)) return "appears twice";
-  // Two names with lone surrogates would be one name on the disk.
+  // No segment is empty, `.` or `..`. Two names with lone surrogates would be one name on the disk.
   const isPlain = !/(^|\/)\.{0,2}(\/|$)|\p{Surrogate}/u.test(name);
-  return isRoot || (isPlain && kinds.get(dirname(name)) === "directory")
-    ? undefined
-    : "is outside the directories of the archive";
+  const isInside = isPlain && kinds.get(dirname(name)) === "directory";
+  return isRoot || isInside ? undefined : "is outside the directories of the archive";
 }

@@ -40,7 +40,7 @@ import {
 
 export type RunProgress =
   | { readonly kind: "working" }
-  /** `stalled`: the run only waits for a restart, a node or a place. It ends with `result` when the next run is due. */
+  /** `stalled`: the run only waits for a restart, a node or capacity. It ends with `result` when the next is due. */
   | { readonly kind: "stalled" | "ended"; readonly result: RunResult };
 
 const working = { kind: "working" } as const;
@@ -57,12 +57,16 @@ export function runProgress(context: ServiceContext, all: Iterable<Task>): RunPr
   const live = open.filter(isWanted);
   const hasJustEnded = (task: Task): boolean =>
     isTerminal(stateOf(task)) && Math.abs(context.nowMs - statusAtMs(task)) < placingMs;
-  const mayFindRoom = tasks.some(hasJustEnded);
-  const waits = (task: Task): boolean =>
-    awaitsRestart(task) || (isOnNode(task) && isUnreachable(context, task)) || (awaitsPlace(task) && !mayFindRoom);
-  // An outage's first write makes the replacement, or marks the task as lost.
-  const isNewOutage = (task: Task): boolean => task.slot > 0 && isOnNode(task) && roleOf(task) === "replica";
-  if (live.some((task) => !waits(task) || (isNewOutage(task) && !awaitsRestart(task)))) return working;
+  const mayFindCapacity = tasks.some(hasJustEnded);
+  const isWorking = (task: Task): boolean => {
+    if (awaitsRestart(task)) return false;
+    // Its node may be unreachable, but then the orchestrator has yet to replace the task, or to mark it as lost.
+    const isUnmarkedReplica = task.slot > 0 && isOnNode(task) && roleOf(task) === "replica";
+    if (isUnmarkedReplica) return true;
+    if (isOnNode(task) && isUnreachable(context, task)) return false;
+    return !awaitsPlace(task) || mayFindCapacity;
+  };
+  if (live.some(isWorking)) return working;
   // Only its node can tell whether a stopped attempt had started.
   if (open.some((task) => isStopping(context, task) && isLastAttempt(context, task))) return working;
   const { mode } = context.spec;
@@ -114,7 +118,8 @@ function openTasksOf(slots: readonly (readonly Task[])[]): readonly Task[] {
 
 /** Whether the task is its slot's only attempt, and nobody knows whether it runs or how it ended. */
 function isLostTask(context: ServiceContext, task: Task): boolean {
-  const isUnknown = stateOf(task) === TaskState.ORPHANED || (isOnNode(task) && isUnreachable(context, task));
+  const isCutOff = isOnNode(task) && isUnreachable(context, task);
+  const isUnknown = isCutOff || stateOf(task) === TaskState.ORPHANED;
   return isUnknown && isLastAttempt(context, task);
 }
 
@@ -127,6 +132,7 @@ function lostResult(context: ServiceContext, lost: readonly Task[]): RunResult {
   };
 }
 
+/** Whether the task waits for a node or an address. */
 function awaitsPlace(task: Task): boolean {
   return stateOf(task) < TaskState.ASSIGNED && task.wait !== undefined;
 }
@@ -156,13 +162,8 @@ function awaitsRestart({ desiredState, restart }: Task): boolean {
 function resultOf(context: ServiceContext, open: readonly Task[]): RunResult {
   const lost = open.filter((task) => isLostTask(context, task));
   if (lost.length > 0) return lostResult(context, lost);
-  const last =
-    open
-      .filter((task) => endedByItself(stateOf(task)))
-      .toSorted(byAge)
-      .at(-1) ??
-    open.find(isAttempt) ??
-    open[0];
+  const ended = open.filter((task) => endedByItself(stateOf(task))).toSorted(byAge);
+  const last = ended.at(-1) ?? open.find(isAttempt) ?? open[0];
   if (last === undefined) return { state: "complete", exitCode: 0 };
   const node = context.node(last.nodeId);
   const where = node === undefined ? "" : ` on ${nodeName(node)}`;
