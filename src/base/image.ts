@@ -32,7 +32,8 @@ const bareId = /^[a-f0-9]{64}$/;
 export function parseImage(reference: string): ImageReference | undefined {
   if (reference.length > referenceLengthMax || bareId.test(reference)) return undefined;
   const [beforeDigest, digest, extra] = reference.split("@") as [string, string?, string?];
-  if (extra !== undefined || (digest !== undefined && !digestName.test(digest))) return undefined;
+  if (extra !== undefined) return undefined;
+  if (digest !== undefined && !digestName.test(digest)) return undefined;
   const { name, tag } = splitTag(beforeDigest);
   if (tag !== undefined && !tagName.test(tag)) return undefined;
   const { domain, path } = splitDomain(name);
@@ -74,9 +75,11 @@ function splitDomain(name: string): { readonly domain: string; readonly path: st
   const slash = name.indexOf("/");
   const first = slash < 0 ? "" : name.slice(0, slash);
   const isDomain = /[.:[]/.test(first) || first === "localhost" || first !== first.toLowerCase();
-  const domain = isDomain ? (first === "index.docker.io" ? defaultDomain : first) : defaultDomain;
+  const isOtherRegistry = isDomain && first !== "index.docker.io";
+  const domain = isOtherRegistry ? first : defaultDomain;
   const path = isDomain ? name.slice(slash + 1) : name;
-  return { domain, path: domain === defaultDomain && !path.includes("/") ? officialPrefix + path : path };
+  const isOfficial = domain === defaultDomain && !path.includes("/");
+  return { domain, path: isOfficial ? officialPrefix + path : path };
 }
 
 function familiarName(domain: string, path: string): string {

@@ -28,16 +28,16 @@ export const allQuirks = Object.keys(quirkTexts) as readonly Quirk[];
 
 /** Without the keys that Skep applies, and that the Docker CLI accepts and drops. */
 export function withoutIgnoredKeys(service: Tree): Tree {
-  return mapChildren(service, (value, key) => {
-    const isDropped =
-      keysIgnoredByStock.includes(key) ||
-      (key === "restart" && scalarText(value) === "no") ||
-      (key === "entrypoint" && itemsOf(value).length === 0);
-    return isDropped ? undefined : value;
-  });
+  return mapChildren(service, (value, key) => (isIgnoredByDocker(key, value) ? undefined : value));
 }
 
-const keysIgnoredByStock = [
+function isIgnoredByDocker(key: string, value: Tree): boolean {
+  if (key === "restart") return scalarText(value) === "no";
+  if (key === "entrypoint") return itemsOf(value).length === 0;
+  return keysIgnoredByDocker.includes(key);
+}
+
+const keysIgnoredByDocker = [
   "container_name",
   "devices",
   "ipc",

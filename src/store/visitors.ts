@@ -1,5 +1,11 @@
 // Finds a task's client nodes, or *visitors*: the nodes that send it connections through an overlay network. A
 // replacement must not take over on a node that one of them cannot reach.
+//
+// For example, `api` on h1 calls `db`, whose task on h2 is being replaced by one on h3:
+//
+// 1. `taskTakenOverBy` finds the task on h2 for the new one.
+// 2. h1 is a visitor of that task, because it runs another task in the same network.
+// 3. If h1 has no path to h3, `visitorsCutOffFrom` returns h1, and h3 is a poor choice.
 
 import { type Node, NodeState, type Task } from "../gen/skep/v1/objects.ts";
 import { NodeAvailability } from "../gen/skep/v1/specs.ts";
@@ -32,7 +38,9 @@ export function taskTakenOverBy(view: View, task: Task): Task | undefined {
 export function isVisitor(view: View, node: Node, task: Task, networkId: string): boolean {
   const own = view.table("node").get(task.nodeId);
   const network = view.table("network").get(networkId);
-  if (!own || !network?.allocation || !task.networkIds.includes(networkId) || hasLostPath(node, own)) return false;
+  const isInNetwork = network?.allocation && task.networkIds.includes(networkId);
+  if (!isInNetwork) return false;
+  if (!own || hasLostPath(node, own)) return false;
   if (node.status?.state !== NodeState.READY || node.spec?.availability === NodeAvailability.DRAIN) return false;
   if (network.spec?.ingress) return true;
   const isClient = (other: Task): boolean =>
@@ -48,7 +56,8 @@ export function isVisitor(view: View, node: Node, task: Task, networkId: string)
 /** The task's visitors that are known to have no path to the node. A path shows as lost about 20 s after its cut. */
 export function visitorsCutOffFrom(view: View, nodeId: string, task: Task): readonly Node[] {
   const target = view.table("node").get(nodeId);
-  if (target === undefined || nodeId === task.nodeId || task.networkIds.length === 0 || !isRunning(task)) return [];
+  if (target === undefined || nodeId === task.nodeId) return [];
+  if (task.networkIds.length === 0 || !isRunning(task)) return [];
   return [...view.table("node").all()].filter(
     (node) => hasLostPath(node, target) && task.networkIds.some((id) => isVisitor(view, node, task, id)),
   );

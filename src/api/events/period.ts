@@ -26,7 +26,9 @@ export function readPeriod(query: Query): Period {
 /** As in Docker, `until` alone also asks for earlier events, and `until` 0 sets no end. */
 export function isWithin(at: bigint, { since, until }: Period, now: bigint): boolean {
   const from = since ?? (until === undefined ? now : 0n);
-  return at >= from && (until === undefined || until === 0n || at <= until);
+  const isEndless = until === undefined || until === 0n;
+  if (at < from) return false;
+  return isEndless || at <= until;
 }
 
 function readTime(query: Query, name: string): bigint | undefined {

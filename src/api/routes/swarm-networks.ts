@@ -86,23 +86,18 @@ async function prune(call: LeaderCall): Promise<ApiResponse> {
   const mayRemove = permits(call, (deployer, row: Network) => deployer.requireNetwork(row, false));
   const filters = Filters.parse(query.get("filters"), ["label", "label!", "until"]);
   const isOld = isBefore(filters.get("until"), shared.modules.clock.now());
-  const rows = [...control.view.table("network").all()].filter(
-    (row) =>
-      isListed(row) &&
-      !row.spec?.ingress &&
-      mayRemove(row) &&
-      isOld(row.meta?.createdAt) &&
-      filters.labels("label", row.labels) &&
-      (filters.get("label!") === undefined || !filters.labels("label!", row.labels)),
-  );
+  const isExcluded = ({ labels }: Network) => filters.get("label!") !== undefined && filters.labels("label!", labels);
+  const rows = [...control.view.table("network").all()]
+    .filter((row) => isListed(row) && !row.spec?.ingress && mayRemove(row))
+    .filter((row) => isOld(row.meta?.createdAt) && filters.labels("label", row.labels) && !isExcluded(row));
   const names: string[] = [];
   for (const { id, name } of rows) {
     try {
       await control.networks.remove(`${request.id}/${id}`, id);
       names.push(name);
     } catch (error) {
-      const isInUse = error instanceof SwarmError && ["FailedPrecondition", "NotFound"].includes(error.kind);
-      if (!isInUse) throw error;
+      const isUsedOrGone = error instanceof SwarmError && ["FailedPrecondition", "NotFound"].includes(error.kind);
+      if (!isUsedOrGone) throw error;
     }
   }
   return jsonText(toJson({ NetworksDeleted: names }));

@@ -52,7 +52,9 @@ export function layoutOf(contents: Contents, base = noBase): Layout | undefined 
   const added = extend(contents, base, base);
   const stored = sum(base.packBytes) + sum(added.packs.map(({ bytes }) => bytes));
   const isCompact = base.indexes.length <= changesMax && stored <= 2 * totalBytesOf(contents.entries);
-  if ((isCompact || added.lines.length === 0) && fitsIndex(added)) return added;
+  const isUnchanged = added.lines.length === 0;
+  const needsNoCompaction = isCompact || isUnchanged;
+  if (needsNoCompaction && fitsIndex(added)) return added;
   const compacted = extend(contents, base, { ...noBase, ...wellUsedPacks(contents, base) });
   return fitsIndex(compacted) ? compacted : undefined;
 }
@@ -64,13 +66,16 @@ function extend({ entries, senders }: Contents, base: Base, kept: Base): Layout 
   const removed = [...kept.entries.keys()].filter((name) => !entries.has(name));
   const lines = removed.map((name): IndexLine => ({ name, type: "removed" }));
   const packs: Layout["packs"][number][] = [];
+  // Where each pack of `base` is in the new image, or -1 if it is dropped.
   const positions = base.packs.map((digest, at) => (kept === base ? at : kept.packs.indexOf(digest)));
   const place = (name: string, entry: Entry): Pick<IndexedFile, "pack" | "offset"> => {
     const old = unchangedIn(base, name, entry);
-    const pack = (old && positions[old.pack]) ?? -1;
-    // Two equal packs may hold different files, which must not end up in one place.
-    if (old && pack >= 0 && (kept === base || positions.indexOf(pack) === old.pack))
-      return { pack, offset: old.offset };
+    if (old) {
+      const pack = positions[old.pack] ?? -1;
+      // Two equal packs may hold different files, which must not end up in one place.
+      const isSamePack = kept === base || positions.indexOf(pack) === old.pack;
+      if (pack >= 0 && isSamePack) return { pack, offset: old.offset };
+    }
     const last = packs.at(-1);
     const open = last && last.bytes < fullPackBytes ? last : { names: [], bytes: 0 };
     if (open !== last) packs.push(open);
@@ -115,7 +120,8 @@ function wellUsedPacks({ entries }: Contents, base: Base): Pick<Base, "packs" | 
 
 function unchangedIn(base: Base, name: string, { type, content }: Entry): IndexedFile | undefined {
   const old = base.entries.get(name);
-  return type === "file" && old?.type === "file" && old.hash === hashOf(content) ? old : undefined;
+  if (type !== "file" || old?.type !== "file") return undefined;
+  return old.hash === hashOf(content) ? old : undefined;
 }
 
 const indexBytesOf = ({ kept, lines }: Layout): number =>

@@ -1,4 +1,5 @@
 // Merges two files as `docker stack deploy` does. Skep imitates this only to name what a deploy changes.
+// *Stock* stands for that unmodified Docker CLI.
 import { project } from "../schema/project.ts";
 import { merge } from "../schema/shape.ts";
 import {
@@ -48,13 +49,20 @@ function stockService(merged: Tree, base: Tree, over: Tree): Tree {
       const kept = entriesOf(before).filter(([name]) => isEmpty(child(after, name)));
       return withKeys(value, Object.fromEntries(kept));
     }
-    const first = child(before, "test");
-    const second = child(after, "test");
-    if (key === "healthcheck" && first && second) return withKeys(value, { test: joinLists(first, second) });
+    if (key === "healthcheck") {
+      const first = child(before, "test");
+      const second = child(after, "test");
+      if (first && second) return withKeys(value, { test: joinLists(first, second) });
+    }
+    // A later file cannot clear a value, or set it to false.
     const isOff = after.kind === "scalar" && after.value === false;
     return isOff || isEmpty(after) ? before : value;
   });
 }
 
 const joinLists = (one: Tree, other: Tree): Tree => list(other.place, [...itemsOf(one), ...itemsOf(other)]);
-const isEmpty = (tree: Tree | undefined): boolean => tree !== undefined && (isNull(tree) || scalarText(tree) === "");
+
+function isEmpty(tree: Tree | undefined): boolean {
+  if (tree === undefined) return false;
+  return isNull(tree) || scalarText(tree) === "";
+}

@@ -76,7 +76,9 @@ function quorumSteps({ view, node, managers }: DrainFacts): readonly DrainStep[]
   const voters = [...managers].filter(([, { isLearner }]) => !isLearner);
   const others = voters.filter(([id]) => id !== node.id);
   const silent = others.flatMap(([id, { reachability }]) => (reachability === "reachable" ? [] : hostname(view, id)));
-  if (others.length === voters.length || 2 * (others.length - silent.length) > voters.length) return [];
+  const isVoter = others.length < voters.length;
+  const keepsQuorum = 2 * (others.length - silent.length) > voters.length;
+  if (!isVoter || keepsQuorum) return [];
   const name = nodeName(node);
   const lost = `the managers would lose their quorum without ${name}`;
   if (silent.length > 0) return [blocked(`${lost}: bring back ${silent.join(", ")} first`)];
@@ -117,8 +119,8 @@ function homeStep({ view, node }: DrainFacts, volume: Volume): DrainStep {
   if (mustLeave(view, volume)) {
     const { failure } = volume;
     // After a user's own move, or a target that lacked something, the mover tries the next node at once.
-    if (!failure || failure.isRequested || (failure.to !== "" && failure.count === 0))
-      return waiting(`preparing the move of the ${data}`);
+    const hadUnfitTarget = failure !== undefined && failure.to !== "" && failure.count === 0;
+    if (!failure || failure.isRequested || hadUnfitTarget) return waiting(`preparing the move of the ${data}`);
     const what = failure.to === "" ? `cannot leave ${name}` : `did not move to ${hostname(view, failure.to)}`;
     return blocked(`the ${data} ${what}: ${failure.message}`);
   }
@@ -127,7 +129,8 @@ function homeStep({ view, node }: DrainFacts, volume: Volume): DrainStep {
   );
   if (user === undefined) return stays(`the ${data} stays on ${name}`);
   const isPinned = dataPolicyOf(user.spec, view.cluster) === "pin";
-  const why = isDown(node) ? "which is down" : isPinned ? `and has ${dataLabel}=pin` : "see 'skep volume ls'";
+  const advice = isPinned ? `and has ${dataLabel}=pin` : "see 'skep volume ls'";
+  const why = isDown(node) ? "which is down" : advice;
   return blocked(`${user.service.name} needs the ${data} on ${name}, ${why}`);
 }
 
@@ -176,8 +179,8 @@ function slotStep(facts: DrainFacts, service: Service, first: Task, tasks: reado
   const [failure] = failed.length > 0 ? failuresOf(view, service, [tasks], nowMs).failures : [];
   // The history may be too short to hold all failures.
   const failures = Math.max(failed.length, ...failed.map(({ earlierFailures = 0 }) => earlierFailures + 1));
-  if (failure && (failure.GivenUp || failures >= failuresMax))
-    return blocked(`${name} fails on ${failure.Node}: ${failure.Error}`);
+  const isHopeless = failure?.GivenUp || failures >= failuresMax;
+  if (failure && isHopeless) return blocked(`${name} fails on ${failure.Node}: ${failure.Error}`);
   const next = elsewhere.find(isLive);
   if (next) return startStep(facts, service, next, name);
   return tasks.some(isWanted) ? waiting(`replacing ${name}`) : stopping;
@@ -185,7 +188,8 @@ function slotStep(facts: DrainFacts, service: Service, first: Task, tasks: reado
 
 function startStep({ view, node, nowMs }: DrainFacts, service: Service, task: Task, name: string): DrainStep {
   const { reason, queriedVolume, fitsElsewhere } = task.wait ?? {};
-  if (task.nodeId === "" && reason && queriedVolume === undefined && !fitsElsewhere) {
+  const endsByItself = queriedVolume !== undefined || fitsElsewhere;
+  if (task.nodeId === "" && reason && !endsByItself) {
     const serves = (other: Task): boolean => other.nodeId !== node.id && isWanted(other) && isRunning(other);
     const isSpare =
       !hasLocalMounts(specOf(view, service)) && [...view.table("task").by("service", service.id)].some(serves);

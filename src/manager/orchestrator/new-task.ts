@@ -40,7 +40,7 @@ import type { SlotId } from "./slot-ref.ts";
 
 /**
  * A new task for a slot with the tasks `others`. It is delayed during its restart delay, and while another task of the
- * slot stops or has yet to stop. Beside a stranded task it is delayed until it has a node.
+ * slot stops or has yet to stop. Beside a task on an unreachable node, it is delayed until it has a node.
  */
 export function newSlotTask(
   context: ServiceContext,
@@ -121,12 +121,7 @@ export function mayOutlastOutage(context: ServiceContext, task: Task): boolean {
 
 /** Whether the slot has a younger task that is wanted and not lost: then this one needs no replacement. */
 export function hasSuccessor(context: ServiceContext, task: Task, slot: readonly Task[]): boolean {
-  return slot.some(
-    (other) =>
-      other.id !== task.id &&
-      isWanted(other) &&
-      isYounger(other, task) &&
-      !isTerminal(stateOf(other)) &&
-      (other.nodeId === "" || !isLost(context.node(other.nodeId))),
-  );
+  const isOnLostNode = ({ nodeId }: Task): boolean => nodeId !== "" && isLost(context.node(nodeId));
+  const mayRun = (other: Task): boolean => isWanted(other) && !isTerminal(stateOf(other)) && !isOnLostNode(other);
+  return slot.some((other) => other.id !== task.id && isYounger(other, task) && mayRun(other));
 }

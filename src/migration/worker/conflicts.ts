@@ -1,7 +1,4 @@
 // Finds the containers of Docker's swarm that would write the data of a service that Skep runs. Pure.
-//
-// A bind-mounted directory counts only within one service, because unrelated services mount directories such as
-// /etc/localtime.
 
 import { listSome } from "../../base/index.ts";
 import type { ContainerSummary } from "../../engine/index.ts";
@@ -34,7 +31,9 @@ export function isWriting({ state }: ContainerSummary): boolean {
 export function sharedData(migration: MigrationState, skep: Writer, docker: Writer): string | undefined {
   if (migration.sharedServices.includes(skep.serviceName)) return undefined;
   const isSameService = skep.serviceName === docker.serviceName;
-  return skep.data.find((id) => docker.data.includes(id) && (isSameService || !id.startsWith("/")));
+  const isVolume = (id: string): boolean => !id.startsWith("/");
+  const common = skep.data.filter((id) => docker.data.includes(id));
+  return isSameService ? common[0] : common.find(isVolume);
 }
 
 /** `own`: this node's containers. */
@@ -44,7 +43,7 @@ export function intrudersAmong(
   all: readonly ContainerSummary[],
 ): readonly Intruder[] {
   const writers = own.filter(isWriting).map(writerOfContainer);
-  const live = all.filter((each) => isDockerTask(each) && (isWriting(each) || each.state === "created"));
+  const live = all.filter(isDockerTask).filter((each) => isWriting(each) || each.state === "created");
   return live.flatMap((container): Intruder[] => {
     const docker = writerOfContainer(container);
     for (const skep of writers) {

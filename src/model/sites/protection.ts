@@ -1,5 +1,12 @@
-// Which access rules hold at an address. Each guard is looked up by itself: the row with the longest
-// matching path decides, and a name comes before its wildcard.
+// Finds the access rules that apply at an address. A *guard* is one kind of rule: an allowlist, a password or single
+// sign-on. A route's row either sets a guard, or has an *opening*, which exempts the route from it. Each guard is
+// looked up by itself: the row with the longest matching path decides, and a name comes before its wildcard.
+//
+// For example, `shop.example.com` has a password, and `shop.example.com/hooks` has `skep.http.password: none`:
+//
+// 1. `/admin` has no row, so the row of `/` decides, and asks for the password.
+// 2. `/hooks/git` is open.
+// 3. The service of `/hooks` is removed, so that of `/` gets its requests. The opening no longer counts.
 
 import type { Protection, RouteGuard } from "../../gen/skep/v1/protection.ts";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.ts";
@@ -77,8 +84,8 @@ export function guardsAt(
     if (!value) return held ?? [];
     const { name, path } = routeOfKey(row?.id ?? "");
     const isOwn = [route.name, address.name].includes(name) && pathCovers(route.path, path);
-    const isLost = held?.value === "" && held.route === routeKey(route);
-    return held && isOwn && !isLost ? held : { guard, value, route: routeKey(route) };
+    const lacksValue = held?.value === "" && held.route === routeKey(route);
+    return held && isOwn && !lacksValue ? held : { guard, value, route: routeKey(route) };
   });
 }
 
@@ -94,10 +101,11 @@ export function decidingRow(
       const row = rows.get(name + path);
       const set = row?.[key];
       // An opening must not open the wider route that gets its requests once its own service is gone.
-      if (set?.isOpen && pathCovers(path, route.path) && [route.name, wildcardOver(route.name)].includes(name))
-        return row;
+      const coversRoute = pathCovers(path, route.path) && [route.name, wildcardOver(route.name)].includes(name);
+      if (set?.isOpen && coversRoute) return row;
       // A guard whose value is unknown closes its own route, but no route below it.
-      if (protects(set) && (set.value !== "" || (name === address.name && pathCovers(route.path, path)))) return row;
+      const isWithinRoute = name === address.name && pathCovers(route.path, path);
+      if (protects(set) && (set.value !== "" || isWithinRoute)) return row;
       if (path === "") break;
     }
   }
@@ -111,10 +119,8 @@ export function protects(set: RouteGuard | undefined): set is RouteGuard {
 /** Whether a guard of `wider` would hold for requests of `route`, unless a nearer row decides. */
 export function reaches(wider: SiteAddress, route: SiteAddress): boolean {
   if (wider.name === route.name) return pathCovers(wider.path, route.path);
-  return (
-    wider.name === wildcardOver(route.name) &&
-    (pathCovers(wider.path, route.path) || pathCovers(route.path, wider.path))
-  );
+  if (wider.name !== wildcardOver(route.name)) return false;
+  return pathCovers(wider.path, route.path) || pathCovers(route.path, wider.path);
 }
 
 /** Returns the rows of wider routes whose guard holds for requests of the route. */

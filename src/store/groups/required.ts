@@ -43,22 +43,27 @@ export function requiredMembersOf(
   const self = members.find(({ service }) => service.id === serviceId);
   if (self === undefined || !members.every(({ spec }) => hasImpliedGroup(spec))) return undefined;
   const missing = expectedMembersOf(self.spec).filter(({ name }) => !members.some((m) => m.service.name === name));
-  if (!members.some(({ spec }) => volumesFrom.of(spec)) && !missing.some(({ isSidecar }) => isSidecar))
-    return undefined;
-  const needs = (a: GroupMember, b: GroupMember): boolean =>
-    sidecarLabel.of(a.spec)?.owner === b.service.name ||
-    (!!volumesFrom.of(a.spec)?.some(({ service }) => service === b.service.name) &&
-      hasAnonymousVolumes(view, b.service)) ||
-    writtenLocalDataOf(a.spec).some((id) => dataUsesOf(b.spec).some((use) => use.id === id));
+  const mayBeDivided = members.some(({ spec }) => volumesFrom.of(spec)) || missing.some(({ isSidecar }) => isSidecar);
+  if (!mayBeDivided) return undefined;
+  const areTied = (a: GroupMember, b: GroupMember): boolean => needs(view, a, b) || needs(view, b, a);
+  // The loop also visits the members that it adds.
   const required = new Set([self]);
   for (const each of required)
-    for (const other of members)
-      if (!required.has(other) && (needs(each, other) || needs(other, each))) required.add(other);
+    for (const other of members) if (!required.has(other) && areTied(each, other)) required.add(other);
   // The mounts of a member that the deploy has yet to create are not known.
   const mayShare = (each: GroupMember): boolean =>
     writtenLocalDataOf(each.spec).length > 0 || hasAnonymousVolumes(view, each.service);
   const needsAll = missing.length > 0 ? [...required].some(mayShare) : required.size === members.length;
   return needsAll ? undefined : members.filter((each) => required.has(each));
+}
+
+/** Whether `member` uses a namespace or the anonymous volumes of `other`, or writes data that `other` mounts. */
+function needs(view: View, member: GroupMember, other: GroupMember): boolean {
+  const { name } = other.service;
+  if (sidecarLabel.of(member.spec)?.owner === name) return true;
+  const isSource = volumesFrom.of(member.spec)?.some(({ service }) => service === name);
+  if (isSource && hasAnonymousVolumes(view, other.service)) return true;
+  return writtenLocalDataOf(member.spec).some((id) => dataUsesOf(other.spec).some((use) => use.id === id));
 }
 
 /** Whether a source of these members has a task that may yet turn out to have anonymous volumes. */

@@ -14,7 +14,7 @@ const pauseMs = { min: 1_000, max: 30_000 };
 export const closedPortsStep: MakeTaskStep = (task, { readSockets, clock }) => {
   const published = task.assignment.endpoint?.ports ?? [];
   if (!readSockets || targetPorts(published).length === 0) return undefined;
-  const runningPid = (): number => (task.status.state === TaskState.RUNNING && task.status.container?.pid) || 0;
+  const runningPid = (): number => (task.status.state === TaskState.RUNNING ? (task.status.container?.pid ?? 0) : 0);
   let watchedPid = 0;
 
   const watch = async (pid: number): Promise<void> => {
@@ -23,7 +23,8 @@ export const closedPortsStep: MakeTaskStep = (task, { readSockets, clock }) => {
       await sleep(clock, waitMs, task.waits);
       const lists = await readSockets(pid);
       const { status } = task;
-      if (!lists || !status.container || task.waits.aborted || runningPid() !== pid) return;
+      const hasProcessEnded = task.waits.aborted || runningPid() !== pid;
+      if (hasProcessEnded || !lists || !status.container) return;
       const closed = closedPorts(published, lists);
       const next = { ...status, container: { ...status.container, closedPorts: closed } };
       if (!deepEqual(closed, status.container.closedPorts))

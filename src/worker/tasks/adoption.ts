@@ -4,7 +4,7 @@
 // 1. The leader names the container in the task's assignment, and `planAdoption` checks that it fits the task's config.
 // 2. Once the previous task has ended, `adopt` renames the container, and connects it with the new task's addresses.
 //
-// The name alone says which task has a container, so every step is safe to repeat after a crash.
+// The name alone says which task has a container, its *holder*, so every step is safe to repeat after a crash.
 
 import { SwarmError } from "../../base/index.ts";
 import type { Container, CreateContainer } from "../../engine/index.ts";
@@ -24,20 +24,17 @@ export async function planAdoption(task: LocalTask, config: CreateContainer, mod
   const { adoptedContainerId: containerId } = task.assignment;
   if (!containerId) return false;
   const { container, holder } = (await findAdoptable(task, modules)) ?? {};
-  const isAdopted =
-    container !== undefined &&
+  if (container === undefined) return false;
+  const fits =
     hasVolumesOf(config, container) &&
     hasSameOwner(task, container, modules) &&
     deepEqual(holder?.assignment.assignedGeneric, task.assignment.assignedGeneric);
-  if (!isAdopted || (config.NetworkingConfig && !(await hasFirstNetwork(container, task, modules)))) return false;
+  if (!fits) return false;
+  if (config.NetworkingConfig && !(await hasFirstNetwork(container, task, modules))) return false;
   // A restart is how users deploy a local tag that they have rebuilt. A crash or a reboot must not lose the files for it.
   const isRequested = holder?.assignment.spec?.forceUpdate !== task.assignment.spec?.forceUpdate;
-  if (
-    isRequested &&
-    !config.Image.includes("@") &&
-    (await modules.engine.isRetagged?.(config.Image, containerId, task.calls))
-  )
-    return false;
+  const mayWantNewImage = isRequested && !config.Image.includes("@");
+  if (mayWantNewImage && (await modules.engine.isRetagged?.(config.Image, containerId, task.calls))) return false;
   task.note({ adoption: { containerId, creatorId: container.labels[taskLabel] ?? "", isPending: true } });
   await task.payloads?.moveTo(task.creatorId);
   await task.container.inspect(task.calls);
@@ -94,17 +91,18 @@ async function untilStopped(task: LocalTask, modules: StepModules): ReturnType<t
 /** A container that has never run holds nothing worth keeping. */
 async function findAdoptable(task: LocalTask, { engine, neighbours }: StepModules) {
   const container = await engine.inspect(task.assignment.adoptedContainerId ?? "", task.calls);
-  if (!container || !hasTaskName(container) || !(container.state.kind === "exited" || isRunning(container)))
-    return undefined;
+  if (!container || !hasTaskName(container)) return undefined;
+  const hasRun = container.state.kind === "exited" || isRunning(container);
+  if (!hasRun) return undefined;
   const holder = neighbours.find(taskIdOf(container));
   return holder && !holder.isRemoved ? { container, holder } : undefined;
 }
 
 /** A container may name its first network by ID. Without that network, the container can never start again. */
 async function hasFirstNetwork({ networkMode }: Container, task: LocalTask, { engine }: StepModules): Promise<boolean> {
-  return (
-    !networkMode || (await engine.networks({}, task.calls)).some(({ id, name }) => [id, name].includes(networkMode))
-  );
+  if (!networkMode) return true;
+  const networks = await engine.networks({}, task.calls);
+  return networks.some(({ id, name }) => [id, name].includes(networkMode));
 }
 
 /** Retained volumes and those of `volumes_from` can change while the spec stays the same. */

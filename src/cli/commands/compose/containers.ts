@@ -9,6 +9,7 @@ import { CliError } from "../../errors.ts";
 
 export interface Container {
   readonly name: string;
+  /** The service's name in the Compose file. */
   readonly key: string;
   /** Counts from 1, also in a job. It is 0 in a global service. */
   readonly number: number;
@@ -44,14 +45,15 @@ export async function findContainers(
   client: Client,
 ): Promise<readonly [Container, ...Container[]]> {
   const [first, ...rest] = containersWith(await listContainers(project, [], client), key, index)
-    .filter(({ task }) => isRunning(task) || (mayHaveExited && task.Status.ContainerStatus?.ContainerID))
+    .filter(({ task }) => isRunning(task) || (mayHaveExited && hasContainer(task)))
     .sort((a, b) => Number(isRunning(b.task)) - Number(isRunning(a.task)));
   if (first === undefined) throw notRunning(key, index);
   return [first, ...rest];
 }
 
 export function containersWith(all: readonly Container[], key: string, index: number | undefined): Container[] {
-  return all.filter((each) => each.key === key && (!index || (each.number === index && !each.service.OneOffOf)));
+  const own = all.filter((each) => each.key === key);
+  return index ? own.filter(({ number, service }) => number === index && !service.OneOffOf) : own;
 }
 
 export function notRunning(key: string, index?: number): CliError {
@@ -67,7 +69,7 @@ function containersOf(service: Service, tasks: readonly Task[]): readonly Contai
   // After `create`, a service has no task yet.
   if (Stopped && own.length === 0)
     own.push({ CreatedAt, Spec: Spec.TaskTemplate, Status: { State: "new", Timestamp: CreatedAt } } as Task);
-  return [...Map.groupBy(own, (task) => task.Slot ?? (Spec.Mode.ReplicatedJob ? 0 : task.NodeID)).values()]
+  return [...Map.groupBy(own, (task) => replicaOf(service, task)).values()]
     .flatMap(([task, ...earlier]) => {
       if (task === undefined) return [];
       const number = (task.Slot ?? 0) + Number(isJob(Spec));
@@ -78,8 +80,18 @@ function containersOf(service: Service, tasks: readonly Task[]): readonly Contai
 }
 
 /** A task stays in the state "starting" until its container is healthy. */
-export function isRunning({ Status: { State, ContainerStatus } }: Task): boolean {
-  return State === "running" || (State === "starting" && Boolean(ContainerStatus?.ContainerID));
+export function isRunning(task: Task): boolean {
+  const { State } = task.Status;
+  return State === "starting" ? hasContainer(task) : State === "running";
+}
+
+function hasContainer({ Status }: Task): boolean {
+  return Boolean(Status.ContainerStatus?.ContainerID);
+}
+
+/** The task's slot, or its node in a global service. The API omits the slot 0, with which a replicated job begins. */
+function replicaOf({ Spec }: Service, { Slot, NodeID }: Task): number | string | undefined {
+  return Slot ?? (Spec.Mode.ReplicatedJob ? 0 : NodeID);
 }
 
 export function hasHealthCheck({ Spec, HasImageHealthcheck = false }: Task): boolean {
@@ -88,7 +100,7 @@ export function hasHealthCheck({ Spec, HasImageHealthcheck = false }: Task): boo
 
 /** `SERVICE.SLOT`, for the routes of `service exec`. */
 export function targetOf({ service, task }: Container): string {
-  return `${service.ID}.${task.Slot ?? (service.Spec.Mode.ReplicatedJob ? 0 : task.NodeID)}`;
+  return `${service.ID}.${replicaOf(service, task)}`;
 }
 
 /** Only the task knows the number that its node has chosen for a host port. */

@@ -2,7 +2,7 @@
 //
 // A node builds its routes, load balancer and DNS from these rows alone. An endpoint's state says what it may do:
 //
-// - `SERVING`: it gets new connections. A task serves while it is ready and wanted, and its pod is complete.
+// - `SERVING`: it gets new connections. A task serves while it is ready and wanted, and its sidecars run.
 // - `IDLE`: it is reachable, but gets no new connections through its service. That includes a task on a node that is
 //   shutting down, and one that a restart of its engine or host has interrupted. `isFallback` marks those that are still
 //   better than no task at all.
@@ -141,9 +141,15 @@ function endpointOf(view: View, address: Address): NetworkEndpoint | undefined {
   const nodeId = owner?.$case === "nodeId" ? owner.value : taskNodeId;
   const node = view.table("node").get(nodeId);
   const host = node ? overlayHostOf(node) : "";
-  if (owner === undefined || owner.$case === "serviceId" || node === undefined || host === "") return undefined;
-  if (owner.$case === "taskId" && !endedAt && (task === undefined || !isPlaced(task))) return undefined;
-  const isPodUnready = task && !endedAt && (isIncompletePod(view, task) || isResuming(view, node, task));
+  if (owner === undefined || owner.$case === "serviceId") return undefined;
+  if (node === undefined || host === "") return undefined;
+  // The row of an ended address must not depend on its task, whose row may be deleted at any time.
+  const liveTask = endedAt ? undefined : task;
+  const needsTask = owner.$case === "taskId" && !endedAt;
+  const hasPlacedTask = liveTask !== undefined && isPlaced(liveTask);
+  if (needsTask && !hasPlacedTask) return undefined;
+  const isPodUnready = liveTask && (isIncompletePod(view, liveTask) || isResuming(view, node, liveTask));
+  const hasNames = liveTask !== undefined && !isIngress(view, address.networkId);
   return {
     ip: ipOf(address),
     host,
@@ -151,15 +157,11 @@ function endpointOf(view: View, address: Address): NetworkEndpoint | undefined {
     ...(!endedAt && zoneFieldsOf(node, task)),
     ...returnPathOf(view, address, node, task),
     ...routesOf(view, address, task),
-    ...(task && !endedAt && trafficSettingsOf(view, address, node, task)),
+    ...(liveTask && trafficSettingsOf(view, address, node, liveTask)),
     ...(endedAt ? { state: EndpointState.ENDED } : endpointState(node, task, isPodUnready)),
     taskId: owner.$case === "taskId" ? owner.value : "",
-    // The row of an ended address must not depend on its task, whose row may be deleted at any time.
-    serviceId: endedAt ? "" : (task?.serviceId ?? ""),
-    names:
-      task === undefined || endedAt || isIngress(view, address.networkId)
-        ? []
-        : namesOf(task, taskSpecOf(view, task), node, address.networkId),
+    serviceId: liveTask?.serviceId ?? "",
+    names: hasNames ? namesOf(liveTask, taskSpecOf(view, liveTask), node, address.networkId) : [],
   };
 }
 
@@ -292,9 +294,8 @@ function isResuming(view: View, { status }: Node, task: Task): boolean {
 
 /** Whether a wanted task has been started, but is not healthy. */
 export function isUnready(task: Task): boolean {
-  return (
-    isWanted(task) && !isReady(task) && [TaskState.STARTING, TaskState.RUNNING].some((state) => state === stateOf(task))
-  );
+  const hasStarted = stateOf(task) === TaskState.STARTING || stateOf(task) === TaskState.RUNNING;
+  return hasStarted && isWanted(task) && !isReady(task);
 }
 
 export function ipOf({ id, networkId }: Address): string {
@@ -308,9 +309,11 @@ function endpointState(
   isPodUnready = false,
 ): Pick<NetworkEndpoint, "state" | "presumedState"> {
   const isAvoided = isPodUnready || status?.isShuttingDown || status?.hasInterruptedTasks;
-  const state = task === undefined || (isServing(task) && !isAvoided) ? EndpointState.SERVING : EndpointState.IDLE;
+  const serves = task ? isServing(task) && !isAvoided : true;
+  const state = serves ? EndpointState.SERVING : EndpointState.IDLE;
   if (status?.state !== NodeState.DOWN) return { state };
-  const isGone = status.hasLeft || (task !== undefined && !isWanted(task));
+  const isReplaced = task !== undefined && !isWanted(task);
+  const isGone = status.hasLeft || isReplaced;
   return { state: EndpointState.LOST, ...(!isGone && { presumedState: state }) };
 }
 

@@ -20,12 +20,10 @@ export function selectProblems(view: View, all: readonly Problem[], filter: Prob
     );
   const nodeId = filter.node ? findNode(view, filter.node).id : undefined;
   const concerns = filter.service ? concernOf(view, filter.service) : () => true;
-  const matching = all.filter(
-    (problem) =>
-      (!filter.kind || problem.Kind === filter.kind) &&
-      (nodeId === undefined || problem.Object.ID === nodeId) &&
-      concerns(problem),
-  );
+  const matching = all
+    .filter(({ Kind }) => !filter.kind || Kind === filter.kind)
+    .filter((problem) => nodeId === undefined || problem.Object.ID === nodeId)
+    .filter(concerns);
   return {
     At: timeText(nowMs),
     Problems: matching.slice(0, listedMax),

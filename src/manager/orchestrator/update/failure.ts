@@ -18,15 +18,15 @@ import { isOverdue, overdueText } from "./deadline.ts";
 import { failedMove } from "./moves.ts";
 import type { SlotProgress } from "./progress.ts";
 
-/** The step that pauses or rolls back an update with too many failed tasks, or a failed move; empty while it goes well. */
+/** The step that pauses or rolls back an update with too many failed tasks, or a failed move. Undefined: it goes on. */
 export function failureStep(context: ServiceContext, slots: readonly SlotProgress[]): Step | undefined {
   const status = context.service.updateStatus;
   const rollingBack = isRollingBack(context.service);
   const { failureAction } = effectiveUpdateConfig(context.spec, rollingBack);
   if (status === undefined) return undefined;
-  const tooMany = hasTooManyFailures(context);
+  const stopsForTasks = hasTooManyFailures(context) && failureAction !== UpdateFailureAction.CONTINUE;
   const move = failedMove(context, slots);
-  if (move === undefined && (failureAction === UpdateFailureAction.CONTINUE || !tooMany)) return undefined;
+  if (move === undefined && !stopsForTasks) return undefined;
   const why = move === undefined ? failureCauseText(context, slots) : `: ${move}`;
   const rollsBack = failureAction === UpdateFailureAction.ROLLBACK;
   if (rollingBack) {
@@ -63,7 +63,8 @@ function rollBack(context: ServiceContext, message: string, cause: string | unde
 function lastFailed(context: ServiceContext, slots: readonly SlotProgress[]): Task | undefined {
   return slots
     .flatMap(({ slot }) => slot.tasks)
-    .filter((task) => isCreatedByUpdate(context, task) && (isTerminal(stateOf(task)) || isOverdue(task)))
+    .filter((task) => isCreatedByUpdate(context, task))
+    .filter((task) => isTerminal(stateOf(task)) || isOverdue(task))
     .sort((a, b) => failedAtMs(a) - failedAtMs(b) || (a.id < b.id ? -1 : 1))
     .at(-1);
 }
