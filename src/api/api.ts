@@ -48,6 +48,7 @@ import {
   refusal,
 } from "./http.ts";
 import { LeaderWatch } from "./leader-watch.ts";
+import { limited, limitedSwarmOf, underLimit } from "./limited/limit.ts";
 import type { ApiModules, ApiOptions, NotLeading } from "./modules.ts";
 import { NetworkAliases } from "./network-aliases.ts";
 import { readEngine } from "./redact/engine-reads.ts";
@@ -129,7 +130,8 @@ export class Api {
     const isCollectionRoute = /^(json|create|prune)$/.test(name);
     if (kind !== "containers" || isCollectionRoute || !this.#seesNames(caller)) return undefined;
     const changesState = method === "POST" && heldActions.includes(action);
-    return findNamedContainer(name, this.#modules, changesState).then((found) => {
+    const { modules } = limitedSwarmOf(caller, this.#shared)?.shared ?? this.#shared;
+    return findNamedContainer(name, modules, changesState).then((found) => {
       if (found === undefined) return path;
       if (found === "ambiguous")
         return async () =>
@@ -358,15 +360,15 @@ export class Api {
 /** All other requests to the engine go through `admit`. */
 function answerEngineRead(call: Call, route: EngineRoute): HandlerResult | Promise<HandlerResult> {
   if (route.redact === undefined) return pageNotFound();
-  return seesHost(call.rights) ? passToEngine : readEngine(call, route);
+  return seesHost(call.rights) ? passToEngine : readEngine(limited(call), route);
 }
 
 async function answerHere(call: Call, route: LocalRoute): Promise<HandlerResult> {
   requireRule(route, call.rights);
-  const handle = (): HandlerResult | Promise<HandlerResult> => route.handle(call);
+  const handle = (): HandlerResult | Promise<HandlerResult> => underLimit(route, call, route.handle);
   const answer = await (route.delegates ? handle() : withChangeLog(route, call, undefined, handle));
   // The engine knows no roles, so only an admin's request may reach it.
-  return "passToEngine" in answer && !seesHost(call.rights) ? readEngine(call, route, answer.query) : answer;
+  return "passToEngine" in answer && !seesHost(call.rights) ? readEngine(limited(call), route, answer.query) : answer;
 }
 
 async function answerByLeader(call: Call, route: LeaderRoute): Promise<HandlerResult> {

@@ -27,8 +27,10 @@ export interface SharedState {
   /** For calls that look for a leader, and `forwarded` for those that wait for a leader's response. */
   readonly search: LeaderWatch;
   readonly forwarded: LeaderWatch;
+  /** The modules show only what a limited credential may read. See limited/limit.ts. */
+  readonly isLimited?: true;
   /** The events of one leadership, kept since this manager noticed it or first served a request in it. */
-  eventsOf(control: Control): SwarmEvents;
+  eventsOf(control: Control): Pick<SwarmEvents, "read">;
 }
 
 export interface Call {

@@ -30,6 +30,7 @@ import { withChangeLog } from "./changes.ts";
 import { collect } from "./collect.ts";
 import { type ApiRequest, type ApiResponse, type ForwardedRequest, refusal } from "./http.ts";
 import { currentLeader, isSameLeader, type LeaderTarget } from "./leader-watch.ts";
+import { needsAllStacks } from "./limited/modules.ts";
 import type { LeaderParts, NotLeading, SwarmNode } from "./modules.ts";
 import { noLeaderText } from "./no-leader.ts";
 import { awaitReadIndex, isLinearizable, isReadOnly, StaleLeaderError } from "./reads.ts";
@@ -235,6 +236,7 @@ export function leaderPart<Name extends keyof LeaderParts>({ shared }: Pick<Call
   if (parts === undefined)
     throw new StaleLeaderError(unavailable(`this request must be handled by the swarm leader${leaderAdvice(node)}`));
   const part = parts[name];
+  if (part === undefined && shared.isLimited && name in parts) throw needsAllStacks();
   if (part === undefined)
     throw unavailable("this request must be handled by the swarm leader, but none is elected: try again");
   return part;

@@ -26,6 +26,8 @@ export interface CredentialUpdate {
   readonly RemoveGrants?: readonly string[] | undefined;
   readonly AddStacks?: readonly string[] | undefined;
   readonly RemoveStacks?: readonly string[] | undefined;
+  /** In nanoseconds from now. */
+  readonly ExpiresIn?: number | undefined;
   /** Ends a suspension. */
   readonly Resume?: boolean | undefined;
 }

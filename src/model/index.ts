@@ -16,6 +16,7 @@ export {
   lowestRoleWith,
   managesStack,
   type Permission,
+  readsLogsOf,
   roleName,
   roleNamed,
 } from "./access/roles.ts";

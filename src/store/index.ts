@@ -67,6 +67,7 @@ export { type ControlLoop, type LoopModules, runControlLoop, type WriterModules 
 export { derived } from "./derived.ts";
 export type { Transaction } from "./draft.ts";
 export { ChangeTooLarge } from "./entry.ts";
+export { filteredView, type RowFilters } from "./filtered-view.ts";
 export { addressConflictsOf, addressConflictWarnings } from "./fixed-addresses.ts";
 export {
   asStored,

@@ -3,15 +3,17 @@
 
 import type { Rights } from "../../gen/skep/v1/access.ts";
 import { Deployer } from "../../manager/control/index.ts";
-import { hasPermission, permissionDenied } from "../../model/index.ts";
+import { permissionDenied } from "../../model/index.ts";
 import type { HandlerResult, LeaderCall } from "../call.ts";
+import { underLimit } from "../limited/limit.ts";
 import type { LeaderRoute, Route } from "../route.ts";
 import type { DeployerRule } from "./deployer-rules.ts";
 import { requireExistingVolumes } from "./existing-volumes.ts";
+import { isDeployer } from "./permits.ts";
 
 export function handleConfined(route: LeaderRoute, call: LeaderCall): HandlerResult | Promise<HandlerResult> {
   const rule = requireRule(route, call.rights);
-  return rule === undefined ? route.handle(call) : handleUnder(rule, route, call);
+  return underLimit(route, call, (own) => (rule === undefined ? route.handle(own) : handleUnder(rule, route, own)));
 }
 
 /** Undefined: the request needs no rule. A route without a rule needs an admin. */
@@ -19,7 +21,8 @@ export function requireRule(
   { method, path, permission, deployerRule: rule }: Route,
   rights: Rights,
 ): DeployerRule | undefined {
-  if (permission === "view" || hasPermission(rights, "admin")) return undefined;
+  // A viewer reads logs only through a limited view, or may read them all.
+  if (permission === "view" || !isDeployer(rights)) return undefined;
   if (rule === undefined) throw permissionDenied(`${method} ${path} needs the role admin`, "needs-role-admin");
   return rule;
 }

@@ -13,6 +13,7 @@ import {
   findCurrent,
   findNetwork,
   findService,
+  findSite,
   findTask,
   revisionId,
   servicesUsing,
@@ -32,6 +33,7 @@ import {
 } from "../../model/index.ts";
 import type { LeaderCall } from "../call.ts";
 import { readBody } from "../decode/body.ts";
+import { limited } from "../limited/limit.ts";
 import type { MountingSpecs } from "./existing-volumes.ts";
 
 export interface DeployerRule {
@@ -52,7 +54,7 @@ export const ownExecOnly: DeployerRule = {};
 
 export const createsService: DeployerRule = { specs: (call) => ({ stored: [], asked: specInBody(call) }) };
 
-export const changesService: DeployerRule = { check: (deployer, { id }) => requireService(deployer, id) };
+export const changesService: DeployerRule = { check: (deployer, call) => requireService(deployer, call, call.id) };
 
 /** The request starts new tasks with the stored spec. */
 export const startsTasks: DeployerRule = {
@@ -82,6 +84,7 @@ const execService = ({ control, id }: LeaderCall) => serviceNamed(control.view, 
 
 export const runsCommand: DeployerRule = {
   check(deployer, call) {
+    requireVisible(call, (view) => findService(view, call.id.split(".", 1)[0] ?? ""));
     const service = execService(call);
     if (service === undefined) return;
     deployer.requireService(service);
@@ -112,15 +115,15 @@ export const rollsServiceBack: DeployerRule = {
 };
 
 export const plansService: DeployerRule = {
-  check: (deployer, { request }) => requirePlan(deployer, readBody(request, "PlanRequest")),
+  check: (deployer, call) => requirePlan(deployer, call, readBody(call.request, "PlanRequest")),
   specs: (call) => specsOfPlan(call, readBody(call.request, "PlanRequest")),
 };
 
 export const plansStack: DeployerRule = {
-  check(deployer, { request }) {
-    const body = readBody(request, "StackPlanRequest");
-    for (const input of body.texts("Remove")) requireService(deployer, input);
-    for (const each of body.objects("Services")) requirePlan(deployer, each);
+  check(deployer, call) {
+    const body = readBody(call.request, "StackPlanRequest");
+    for (const input of body.texts("Remove")) requireService(deployer, call, input);
+    for (const each of body.objects("Services")) requirePlan(deployer, call, each);
   },
   specs(call) {
     const all = readBody(call.request, "StackPlanRequest")
@@ -131,14 +134,16 @@ export const plansStack: DeployerRule = {
 };
 
 export const rebalances: DeployerRule = {
-  check(deployer, { request }) {
-    for (const name of readBody(request, "RebalanceRequest").texts("Services")) requireService(deployer, name);
+  check(deployer, call) {
+    for (const name of readBody(call.request, "RebalanceRequest").texts("Services"))
+      requireService(deployer, call, name);
   },
 };
 
 export const removesNetwork: DeployerRule = {
-  check(deployer, { id }) {
-    const network = ifFound(() => findNetwork(deployer.view, id));
+  check(deployer, call) {
+    requireVisible(call, (view) => findNetwork(view, call.id));
+    const network = ifFound(() => findNetwork(deployer.view, call.id));
     if (network) deployer.requireNetwork(network, false);
   },
 };
@@ -147,8 +152,9 @@ export const removesNetwork: DeployerRule = {
 export function changesPayload(kind: PayloadKind): DeployerRule {
   // Without this rule, the response to an update or a rotation would tell whether a guess is the content.
   return {
-    check(deployer, { id }) {
-      const row = ifFound(() => findCurrent(deployer.view, kind, id));
+    check(deployer, call) {
+      requireVisible(call, (view) => findCurrent(view, kind, call.id));
+      const row = ifFound(() => findCurrent(deployer.view, kind, call.id));
       if (row) deployer.requirePayload(kind, row);
     },
   };
@@ -166,6 +172,11 @@ export function rotatesPayload(kind: PayloadKind): DeployerRule {
     },
   };
 }
+
+/** The control API checks the rights to each service of the site. */
+export const changesSite: DeployerRule = {
+  check: (_, call) => requireVisible(call, (view) => findSite(view, call.id)),
+};
 
 export const changesVolume: DeployerRule = { check: (deployer, { id }) => deployer.requireVolume(id) };
 export const movesVolume: DeployerRule = { check: (deployer, { id }) => deployer.requireVolumeGroup(id) };
@@ -204,8 +215,8 @@ export const prunesStackVolumes: DeployerRule = {
 };
 
 /** `FinalSpec`: the spec with the networks that do not exist yet. So a deploy is refused before it makes them. */
-function requirePlan(deployer: Deployer, body: Reader): void {
-  const service = requireService(deployer, body.text("Service"));
+function requirePlan(deployer: Deployer, call: LeaderCall, body: Reader): void {
+  const service = requireService(deployer, call, body.text("Service"));
   const final = body.object("FinalSpec");
   if (final) deployer.requireAsked(decodeService(final), service && specOf(deployer.view, service));
 }
@@ -215,7 +226,14 @@ function specsOfPlan(call: LeaderCall, body: Reader): MountingSpecs {
   return specsOf(call, serviceNamed(call.control.view, body.text("Service")), asked && decodeService(asked));
 }
 
-function requireService(deployer: Deployer, input: string): Service | undefined {
+/** To a limited credential, another stack's object is as missing as one that does not exist. `find` throws NotFound. */
+function requireVisible(call: LeaderCall, find: (view: View) => unknown): void {
+  const own = limited(call);
+  if (own.shared.isLimited) find(own.control.view);
+}
+
+function requireService(deployer: Deployer, call: LeaderCall, input: string): Service | undefined {
+  if (input !== "") requireVisible(call, (view) => findService(view, input));
   const service = serviceNamed(deployer.view, input);
   if (service) deployer.requireService(service);
   return service;

@@ -4,7 +4,7 @@
 
 import { type Clock, type Log, messageOf, onAbort, Wake, wallTime } from "../../base/index.ts";
 import type { Control } from "../../manager/control/index.ts";
-import { type SwarmEvent, toSwarmEvent } from "./swarm.ts";
+import { type SwarmEvent, stackOfChange, toSwarmEvent } from "./swarm.ts";
 
 /**
  * The number of events kept, as in Docker.
@@ -51,7 +51,7 @@ export class SwarmEvents {
       if (resync) this.#handleGap();
       for (const change of changes) {
         const event = toSwarmEvent(change, control.view, wallTime(this.#clock.now()));
-        if (event !== undefined) this.#push(event);
+        if (event !== undefined) this.#push({ ...event, stack: stackOfChange(change, control.view) });
       }
     }
   }

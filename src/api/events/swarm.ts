@@ -13,12 +13,14 @@ import {
 import type { Network, Node, Payload, Service } from "../../gen/skep/v1/objects.ts";
 import { NodeAvailability, NodeRole } from "../../gen/skep/v1/specs.ts";
 import type { Volume } from "../../gen/skep/v1/volume.ts";
-import { type RowChange, revisionId, type View } from "../../manager/control/index.ts";
+import { type RowChange, revisionId, stackOfService, type View } from "../../manager/control/index.ts";
 import {
   addedNotes,
   deepEqual,
   type PayloadKind,
   payloadName,
+  stackIn,
+  stackOf,
   staleNodesOf,
   withAutoscaledReplicas,
 } from "../../model/index.ts";
@@ -28,6 +30,8 @@ export interface SwarmEvent {
   readonly action: "create" | "update" | "remove";
   readonly id: string;
   readonly attributes: Readonly<Record<string, string>>;
+  /** Absent for a node and a volume, and outside of stacks. */
+  readonly stack?: string | undefined;
   /** Wall time of the change. */
   readonly time: WallTime;
 }
@@ -53,6 +57,13 @@ export function toSwarmEvent(change: RowChange, view: View, now: WallTime): Swar
       : nodeDifferences(change.previous, change.row);
   const attributes = { name: objectName(row), ...differences };
   return { type, action: "update", id, attributes, time: row.meta?.updatedAt ?? now };
+}
+
+export function stackOfChange(change: RowChange, view: View): string | undefined {
+  if (change.table === "service") return stackOfService(view, change.id);
+  if (change.table === "network") return stackIn((change.row ?? change.previous)?.labels);
+  const isPayload = change.table === "secret" || change.table === "config";
+  return isPayload ? stackOf((change.row ?? change.previous)?.spec) : undefined;
 }
 
 /** The event of a changed payload. Each version of a secret or config has its own id, and its own events. */

@@ -66,10 +66,10 @@ function changesNear(view: View, { sinceMs, untilMs }: PastRange, showsUser: boo
   return changes;
 }
 
-/** A deployer of some stacks sees those, and the nodes and the swarm on which they run. */
+/** A caller with some stacks sees those, and the nodes and the swarm on which they run. */
 function maySee(rights: Rights, { objectType, stack }: JournalEvent): boolean {
   if (rights.stacks.length === 0 || objectType === "node" || objectType === "swarm") return true;
-  return managesStack(rights, stack || undefined);
+  return rights.stacks.includes(stack);
 }
 
 /** A change that a release has made is a part of that release's entry. A removal always has its own. */

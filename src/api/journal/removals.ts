@@ -3,7 +3,7 @@
 import { millis, wallTime } from "../../base/index.ts";
 import { Tombstone } from "../../gen/skep/v1/tombstone.ts";
 import { forgottenUntilMs, journalDaysMs, notedSinceMs, recordsAfter } from "../../manager/control/index.ts";
-import { type LogGap, logTimeText, managesStack, type PastRange } from "../../model/index.ts";
+import { type LogGap, logTimeText, type PastRange, readsLogsOf } from "../../model/index.ts";
 import type { LeaderCall } from "../call.ts";
 
 export interface Removed extends Tombstone {
@@ -23,9 +23,9 @@ export function removals({ control, rights }: LeaderCall) {
     const stack = deploys.find(({ services }) => services.includes(name))?.stack ?? /^(.+?)_/.exec(name)?.[1];
     const isNode = object === "node";
     const tombstone = Tombstone.fromPartial({ id, isNode, name, stack, meta: { createdAt: wallTime(timeMs) } });
-    all.unshift({ ...tombstone, isWithheld: !isNode && !managesStack(rights, undefined) });
+    all.unshift({ ...tombstone, isWithheld: !isNode && !readsLogsOf(rights, undefined) });
   }
-  const services = all.filter(({ isNode, stack }) => !isNode && managesStack(rights, stack));
+  const services = all.filter(({ isNode, stack }) => !isNode && readsLogsOf(rights, stack));
   return { services, nodes: all.filter(({ isNode }) => isNode) };
 }
 

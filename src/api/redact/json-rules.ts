@@ -47,3 +47,7 @@ export function words(change: (values: readonly string[]) => readonly string[]):
   return (json) =>
     Array.isArray(json) ? change(json.map((item: Json) => (typeof item === "string" ? item : ""))) : null;
 }
+
+export function at(json: Json | undefined, ...path: readonly string[]): Json | undefined {
+  return path.reduce((value, name) => (value instanceof JsonObject ? value.field(name) : undefined), json);
+}

@@ -41,7 +41,10 @@ const publicTasks = new WeakMap<Task, Task>();
  * The state with only the errors that the caller may read, for responses that are computed from many rows. The specs
  * stay complete, because such responses compare them. They never quote them.
  */
-export function viewWithPublicErrors({ rights, control: { view } }: LeaderCall): View {
+export function viewWithPublicErrors({
+  rights,
+  control: { view },
+}: Pick<LeaderCall, "rights"> & { readonly control: { readonly view: View } }): View {
   if (managesStack(rights, undefined)) return view;
   const service = (row: Service): Service =>
     seesService(rights, view, row) ? row : publicServices.getOrInsertComputed(row, () => withPublicMessages(row));

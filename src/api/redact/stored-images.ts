@@ -2,18 +2,14 @@
 // that names its id, also from a deployer's own registry.
 
 import { isNameOfStoredImage, SwarmError } from "../../base/index.ts";
-import { type Json, JsonObject } from "../../docker/index.ts";
+import { type Json } from "../../docker/index.ts";
 import type { Query } from "../decode/query.ts";
 import { readFilters } from "../filters.ts";
-import { changing, each, hide, type Rule } from "./json-rules.ts";
+import { at, changing, each, hide, type Rule } from "./json-rules.ts";
 
 const isId = (text: unknown): boolean => typeof text === "string" && /^(?:sha256:)?[0-9a-f]{64}$/.test(text);
 const isStored = (name: unknown): boolean => typeof name === "string" && isNameOfStoredImage(name);
 const hideId: Rule = (json) => (isId(json) ? hide(json) : json);
-
-function at(json: Json | undefined, ...path: readonly string[]): Json | undefined {
-  return path.reduce((value, name) => (value instanceof JsonObject ? value.field(name) : undefined), json);
-}
 
 function onlyIf(applies: (json: Json) => boolean, rule: Rule): Rule {
   return (json) => (applies(json) ? rule(json) : json);

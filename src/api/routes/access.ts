@@ -83,9 +83,11 @@ async function update({ control, request, id, shared }: LeaderCall): Promise<Api
     removeStacks: body.texts("RemoveStacks"),
   };
   const resumes = body.flag("Resume");
-  if (!resumes && Object.values(change).every(({ length }) => length === 0))
-    throw invalid("one of AddGrants, RemoveGrants, AddStacks, RemoveStacks and Resume is required");
-  const credential = await control.credentials.update(request.id, id, change, resumes);
+  const expiresIn = body.optionalDuration("ExpiresIn");
+  if (!resumes && !expiresIn && Object.values(change).every(({ length }) => length === 0))
+    throw invalid("one of AddGrants, RemoveGrants, AddStacks, RemoveStacks, ExpiresIn and Resume is required");
+  const validMs = expiresIn && millis(expiresIn);
+  const credential = await control.credentials.update(request.id, id, { ...change, resumes, validMs });
   return jsonText(JSON.stringify(encode(credential, shared.modules.clock.now())));
 }
 

@@ -31,14 +31,14 @@ import {
   specOf,
   staysOnRollback,
 } from "../../manager/control/index.ts";
-import { acceptFindings, findingText, stackOf, withDefaults } from "../../model/index.ts";
+import { acceptFindings, findingText, readsLogsOf, stackOf, withDefaults } from "../../model/index.ts";
 import { plansService, plansStack } from "../access/deployer-rules.ts";
 import { userOf } from "../audit/record.ts";
 import type { LeaderCall } from "../call.ts";
 import { readBody } from "../decode/body.ts";
 import { type ApiResponse, jsonText } from "../http.ts";
 import { leftFilesOf } from "../left-files.ts";
-import { seesService, viewWithPublicErrors } from "../redact/sight.ts";
+import { viewWithPublicErrors } from "../redact/sight.ts";
 import { atLeader, type Route } from "../route.ts";
 import { leaderPart } from "../to-leader.ts";
 import { validateServiceData } from "../volumes/validation.ts";
@@ -76,7 +76,7 @@ async function convergence(call: LeaderCall): Promise<ApiResponse> {
 
 const unlessEmpty = (Sites: readonly SiteRoute[]) => Sites.length > 0 && { Sites };
 
-/** Only a caller that manages the service gets the output of its tasks. */
+/** Only a caller that may read the logs gets the output of its tasks. */
 async function explain(call: LeaderCall): Promise<ApiResponse> {
   const { control, id, shared, query, request, rights } = call;
   const { clock, node } = shared.modules;
@@ -89,7 +89,7 @@ async function explain(call: LeaderCall): Promise<ApiResponse> {
   const OtherProblems = all.Problems.length + all.LeftOut - Problems.length;
   const routes = insight.sites(control, nowMs).routesOf(findService(control.view, id));
   const explanation = { ...insight.explain(visible, id, nowMs), ...unlessEmpty(routes), Problems, OtherProblems };
-  const mayReadLogs = seesService(rights, control.view, findService(control.view, id));
+  const mayReadLogs = readsLogsOf(rights, stackOf(specOf(control.view, findService(control.view, id))));
   const logs = query.flag("output") && mayReadLogs ? node.leading()?.logs : undefined;
   if (logs === undefined) return jsonText(toJson(explanation));
   const Outputs = await insight.outputs(control.view, explanation, (taskId, options) =>

@@ -23,6 +23,7 @@ import {
 import { Filters, readFilters } from "../filters.ts";
 import { type ApiResponse, jsonText } from "../http.ts";
 import { createUnlessGlobal, mayBeLegacyPlugin, refuseLegacyPlugin } from "../legacy-plugins.ts";
+import { limited } from "../limited/limit.ts";
 import { swarmNameOf } from "../local-networks.ts";
 import { matchesNetworkFilters, networkFilterKeys } from "../network-filters.ts";
 import { forCaller } from "../redact/engine-reads.ts";
@@ -143,7 +144,7 @@ async function create(call: Call): Promise<HandlerResult> {
 }
 
 async function remove(call: Call): Promise<HandlerResult> {
-  const { id, bridge } = await findOwner(call);
+  const { id, bridge } = await findOwner(limited(call));
   // The network remained when the node left its swarm.
   if (bridge && !isInSwarm(call) && hasPermission(call.rights, "admin"))
     return relayToEngine(call, "DELETE", `/networks/${bridge.Id}`);

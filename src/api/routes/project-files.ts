@@ -3,7 +3,7 @@
 import type { PathPresence } from "../../docker/index.ts";
 import { AccessRole, type Rights } from "../../gen/skep/v1/access.ts";
 import { countPath, stacksMounting } from "../../manager/control/index.ts";
-import { isDirectoryPath, isGranted, managesStack, parseConstraints } from "../../model/index.ts";
+import { hiddenValue, isDirectoryPath, isGranted, managesStack, parseConstraints } from "../../model/index.ts";
 import { type DeployerRule, filteredByHandler } from "../access/deployer-rules.ts";
 import type { LeaderCall } from "../call.ts";
 import { printable, readBody } from "../decode/body.ts";
@@ -57,7 +57,7 @@ async function locate(call: LeaderCall): Promise<ApiResponse> {
       Lacking: lacking,
       Unknown: unknown,
       Laid: isSynced,
-      Stacks: stacks,
+      Stacks: stacks.map((stack) => (managesStack(call.rights, stack) ? stack : hiddenValue)),
       ...(marks.length > 0 && { Marks: marks }),
       ...(isWritten && { Written: true }),
       ...(question.lists && { Entries: entries }),

@@ -4,8 +4,8 @@ import { SwarmError } from "../../base/index.ts";
 import { siteLogLinesMax, toJson } from "../../docker/index.ts";
 import type { Service } from "../../gen/skep/v1/objects.ts";
 import { findService, findSite, nameKey, serviceTombstone, specOf } from "../../manager/control/index.ts";
-import { managesStack, permissionDenied, siteName, stackOf } from "../../model/index.ts";
-import { checkedInWrite, filteredByHandler } from "../access/deployer-rules.ts";
+import { permissionDenied, readsLogsOf, siteName, stackOf } from "../../model/index.ts";
+import { changesSite, filteredByHandler } from "../access/deployer-rules.ts";
 import type { LeaderCall } from "../call.ts";
 import { decodeRequestFilter } from "../decode/log-query.ts";
 import { type ApiResponse, jsonText } from "../http.ts";
@@ -23,8 +23,8 @@ export const siteRoutes: readonly Route[] = [
     const sites = (await insight()).sites(control, clock.now());
     return jsonText(toJson([...control.view.table("service").all()].flatMap((service) => sites.routesOf(service))));
   }),
-  atLeader("POST", maintenancePath, ["maintenance-on", "site", "deploy", checkedInWrite], setMaintenance(true)),
-  atLeader("DELETE", maintenancePath, ["maintenance-off", "site", "deploy", checkedInWrite], setMaintenance(false)),
+  atLeader("POST", maintenancePath, ["maintenance-on", "site", "deploy", changesSite], setMaintenance(true)),
+  atLeader("DELETE", maintenancePath, ["maintenance-off", "site", "deploy", changesSite], setMaintenance(false)),
   atLeader("GET", "/skep/v1/sites/logs", ["read", "site", "logs", filteredByHandler], readLogs),
 ];
 
@@ -57,7 +57,7 @@ async function readLogs(call: LeaderCall): Promise<ApiResponse> {
   if (!/^\d+$/.test(tail) || Number(tail) > siteLogLinesMax)
     throw new SwarmError("InvalidArgument", `tail must be a whole number from 0 to ${siteLogLinesMax}`);
   const filter = decodeRequestFilter(query);
-  const isOwn = (service: Service): boolean => managesStack(call.rights, stackOf(specOf(view, service)));
+  const isOwn = (service: Service): boolean => readsLogsOf(call.rights, stackOf(specOf(view, service)));
   const cursor = query.get("cursor");
   // A request stays with the service that answered it, when its site passes to another service or is removed.
   const { services: removed = [], nodes = [] } = cursor === "" ? removals(call) : {};

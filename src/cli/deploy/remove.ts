@@ -61,8 +61,10 @@ export async function whileLocked(
 ): Promise<void> {
   const body = { Removal: true, ...(auto !== undefined && { Auto: auto }) };
   const lock = await StackLock.take(stack, body, undefined, context).catch((error: unknown) =>
-    // Docker allows names that no lock can have. A caller without rights gets the refusal of the removal itself.
-    auto === undefined && error instanceof DaemonError && error.status < 500 ? undefined : Promise.reject(error),
+    // Docker allows names that no lock can have. A caller without rights may see nothing to remove, and must be told.
+    auto === undefined && error instanceof DaemonError && error.status < 500 && error.status !== 403
+      ? undefined
+      : Promise.reject(error),
   );
   try {
     await (lock ? lock.freeOnSignal(() => work(lock)) : work(undefined));

@@ -5,7 +5,7 @@ import { type Log, newId, type Random } from "../../base/index.ts";
 import type { Rights } from "../../gen/skep/v1/access.ts";
 import { MigrationControl } from "../../migration/control/index.ts";
 import { type DiskContents, type ProxyFacts } from "../../model/index.ts";
-import type { Batch, Turns, View, WriterModules } from "../../store/index.ts";
+import type { Batch, Store, Turns, View, Writer, WriterModules } from "../../store/index.ts";
 import { guardedFor } from "./access/confinement/guard.ts";
 import { Credentials, type CredentialsModules } from "./access/credentials.ts";
 import { Trail } from "./audit/trail.ts";
@@ -128,6 +128,20 @@ export class Control {
     return new Control(
       { signal: this.signal },
       { ...this.#modules, guard: (tx) => guardedFor(rights, credentialId, tx) },
+    );
+  }
+
+  /** A control that reads another view in place of the store, and can neither write nor watch. */
+  readingOnly(view: View): Control {
+    const { store, writer } = this.#modules;
+    return new Control(
+      { signal: this.signal },
+      {
+        ...this.#modules,
+        store: Object.assign(Object.create(view) as Store, { turns: store.turns }),
+        writer: { term: writer.term } as Writer,
+        diskContentsOf: () => ({ disks: [] }),
+      },
     );
   }
 

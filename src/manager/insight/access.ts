@@ -89,7 +89,10 @@ export const credentialKinds = {
         return {
           severity: "warning",
           message: `The credential ${name}, which deploys ${listSome(stacks, 3)}, ${end}.`,
-          remedies: [`give its user a new one with 'skep access create', and run 'skep access revoke ${name}'`],
+          remedies: [
+            `'skep access update --expires 90d ${name}' to extend it`,
+            `give its user a new one with 'skep access create', and run 'skep access revoke ${name}'`,
+          ],
           sinceMs,
           key: id,
         };

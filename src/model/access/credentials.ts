@@ -5,7 +5,7 @@ import { goQuote, isAddress, listSome, SwarmError, truncate } from "../../base/i
 import { AccessRole, type Rights } from "../../gen/skep/v1/access.ts";
 import type { AccessCa } from "../../gen/skep/v1/objects.ts";
 import { type Grant, isGranted, validateGrants } from "./confinement/grants.ts";
-import { managesStack, roleName } from "./roles.ts";
+import { roleName } from "./roles.ts";
 
 export interface CredentialRequest {
   readonly name: string;
@@ -53,11 +53,15 @@ const hostName = /^(?=.{1,253}$)\w([\w-]{0,61}\w)?(\.\w([\w-]{0,61}\w)?)*$/;
 export function validateCredential({ name, rights, validMs, serverNames }: CredentialRequest): void {
   if (!credentialName.test(name))
     throw invalid("Name must start with a letter or digit, and have at most 63 letters, digits and . _ - @");
-  if (!(validMs >= validMinMs && validMs <= credentialValidMaxMs))
-    throw invalid(`a credential's expiry must be between 1s and ${credentialValidMaxMs / dayMs}d`);
+  validateValidity(validMs);
   validateRights(rights);
   const wrong = serverNames.find((each) => !isServerName(each));
   if (wrong !== undefined) throw invalid(`${goQuote(wrong)} is not a host name or an IP address`);
+}
+
+export function validateValidity(validMs: number): void {
+  if (!(validMs >= validMinMs && validMs <= credentialValidMaxMs))
+    throw invalid(`a credential's expiry must be between 1s and ${credentialValidMaxMs / dayMs}d`);
 }
 
 /** The creators of a credential that `user` makes. The list outlives the credentials in it, so none hides another. */
@@ -104,7 +108,7 @@ export function changedRights(rights: Rights, change: RightsChange): Rights {
   const stacks = changed("stack", rights.stacks, change.addStacks, change.removeStacks);
   if (stacks.length === 0 && rights.stacks.length > 0)
     throw invalid(
-      "a deployer without stacks would manage all stacks: keep at least one stack, or revoke the credential",
+      `a ${roleName(rights.role)} without stacks would have access to all stacks: keep at least one stack, or revoke the credential`,
     );
   const after = { ...rights, grants, stacks };
   validateRights(after);
@@ -113,14 +117,18 @@ export function changedRights(rights: Rights, change: RightsChange): Rights {
 
 /** Whether a credential has lost a grant or a stack. */
 export function hasLostRights(before: Rights, after: Rights): boolean {
-  const isKept = (stack: string): boolean => after.stacks.includes(stack) || managesStack(after, stack);
+  const isKept = (stack: string): boolean => after.stacks.length === 0 || after.stacks.includes(stack);
   const losesStack = before.stacks.length === 0 ? after.stacks.length > 0 : !before.stacks.every(isKept);
   return losesStack || before.grants.some((grant) => !after.grants.includes(grant));
 }
 
 function validateRights({ role, stacks, grants }: Rights): void {
-  if (role !== AccessRole.DEPLOYER && stacks.length + grants.length > 0)
-    throw invalid(`only a deployer can have stacks and grants, but this credential has the role ${roleName(role)}`);
+  if (role === AccessRole.ADMIN && stacks.length + grants.length > 0)
+    throw invalid("an admin has all rights, so it can have neither stacks nor grants");
+  const misplaced = grants.find((grant) => (grant === "logs") !== (role === AccessRole.VIEWER));
+  if (misplaced === "logs") throw invalid("only a viewer needs the grant logs: a deployer reads its stacks' logs");
+  if (misplaced !== undefined)
+    throw invalid(`only a deployer can have the grant ${goQuote(truncate(misplaced, 80))}: a viewer can have logs`);
   if (stacks.length > credentialStacksMax) throw invalid(`a credential can have at most ${credentialStacksMax} stacks`);
   const wrong = stacks.find((each) => !stackName.test(each));
   if (wrong !== undefined)

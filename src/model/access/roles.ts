@@ -28,7 +28,8 @@ export const lowestRoleWith: Readonly<Record<Permission, AccessRole>> = {
 };
 
 /** A role that this release does not know permits nothing. */
-export function hasPermission({ role }: Rights, permission: Permission): boolean {
+export function hasPermission({ role, grants }: Rights, permission: Permission): boolean {
+  if (permission === "logs" && role === AccessRole.VIEWER) return grants.includes("logs");
   return rankOf(role) >= rankOf(lowestRoleWith[permission]);
 }
 
@@ -37,6 +38,12 @@ export function managesStack({ role, stacks }: Rights, stack: string | undefined
   if (role !== AccessRole.DEPLOYER) return role === AccessRole.ADMIN;
   // A label can hold any text, but a pattern is no stack.
   return stacks.length === 0 || (stack !== undefined && stacks.includes(stack) && !isStackPattern(stack));
+}
+
+/** Whether the caller may read the logs of a stack's services. */
+export function readsLogsOf(rights: Rights, stack: string | undefined): boolean {
+  const asDeployer = rights.role === AccessRole.VIEWER ? { ...rights, role: AccessRole.DEPLOYER } : rights;
+  return hasPermission(rights, "logs") && managesStack(asDeployer, stack);
 }
 
 export function roleName(role: AccessRole): string {

@@ -89,7 +89,9 @@ test.each(viewRoutes)("$method $path shows no planted text to a viewer or anothe
   for (const socketPath of [sockets.viewer, sockets.stranger]) {
     const answers = await answersOf(socketPath, route);
     expect(plantedIn(answers.map(({ text }) => text).join("\n"))).toEqual([]);
-    expect(answers.map(({ status }) => status)).toEqual(ofAdmin.map(({ status }) => status));
+    // The objects of `shop` do not exist for the deployer of another stack.
+    if (socketPath === sockets.viewer)
+      expect(answers.map(({ status }) => status)).toEqual(ofAdmin.map(({ status }) => status));
   }
 });
 

@@ -1,6 +1,6 @@
 // Runs commands against the API of a whole cluster in memory, on its virtual clock.
 import { resolve } from "node:path";
-import { Api, type ApiBody, type Caller } from "../../../src/api/index.ts";
+import { Api, type ApiBody, type ApiModules, type Caller } from "../../../src/api/index.ts";
 import type { EngineHttp } from "../../../src/api/modules.ts";
 import { readAll, SwarmError, silentLog, silentMetrics, sleep } from "../../../src/base/index.ts";
 import { type HttpTransport, type Io, runCli } from "../../../src/cli/index.ts";
@@ -91,7 +91,12 @@ export function transportOf(
 
 const absent = () => Promise.reject(new SwarmError("Unavailable", "not in this test"));
 
-export function apiOf(cluster: SimCluster, node = new FakeNode(), fetch: EngineHttp["fetch"] = absent): Api {
+export function apiOf(
+  cluster: SimCluster,
+  node = new FakeNode(),
+  fetch: EngineHttp["fetch"] = absent,
+  status: ApiModules["status"] = absent,
+): Api {
   return new Api(
     { version: "0.11.0" },
     {
@@ -104,7 +109,7 @@ export function apiOf(cluster: SimCluster, node = new FakeNode(), fetch: EngineH
       log: silentLog,
       metrics: silentMetrics,
       interfaces: () => [],
-      status: absent,
+      status,
       newId,
       insight: async () => createInsight(async () => undefined),
     },

@@ -93,9 +93,9 @@ test("a viewer reads no request, and a deployer only those of its stacks", async
   for (const [client, service] of [
     [viewer, web],
     [viewer, undefined],
-    [other, web],
   ] as const)
     await expect(cluster.do(failedRequests(client, leak, service))).rejects.toMatchObject({ status: 403 });
+  await expect(cluster.do(failedRequests(other, leak, web))).rejects.toMatchObject({ status: 404 });
   expect((await cluster.do(failedRequests(other, leak))).groups).toEqual([]);
   expect((await cluster.do(failedRequests(await as("ci", "--role deployer --stack shop"), leak))).groups).not.toEqual(
     [],

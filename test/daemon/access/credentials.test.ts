@@ -118,7 +118,8 @@ describe("access create", () => {
       ["--role root a", "Role must be viewer, deployer or admin"],
       ["--role viewer Taken", "credential taken already exists"],
       ["--role viewer a/b", "Name must start with"],
-      ["--role viewer --stack shop a", "only a deployer can have stacks"],
+      ["--role admin --stack shop a", "neither stacks nor grants"],
+      ["--role deployer --grant logs a", "only a viewer needs the grant logs"],
       ["--role deployer --stack= a", '"" is neither a stack name'],
       ["--role deployer --grant everything a", 'invalid grant "everything"'],
       ["--role viewer --expires 0 a", "must be between 1s and 3650d"],
@@ -281,12 +282,12 @@ describe("access update", () => {
     await credential("--role viewer ana");
     const before = (await skep(first, "access ls --format {{.Stacks}}{{.Grants}}")).out;
     for (const [line, text] of [
-      ["ci", "one of --grant-add"],
+      ["ci", "one of --expires"],
       ["--grant-add root ci", 'invalid grant "root"'],
       ["--grant-add bind=/srv/www ci", "could replace this path with a symlink"],
       ["--grant-rm bind=/srv:ro ci", "it has bind=/srv"],
       ["--grant-rm bind=/srv --grant-add bind=/srv ci", "both added and removed"],
-      ["--stack-rm shop ci", "would manage all stacks"],
+      ["--stack-rm shop ci", "would have access to all stacks"],
       ["--grant-add gpus ana", "only a deployer"],
       ["--grant-add gpus nobody", "credential nobody not found"],
     ] as const)

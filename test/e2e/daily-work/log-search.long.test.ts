@@ -73,7 +73,7 @@ onRealHosts("log search", () => {
           `a=$(skep access create --env ${flags} 2>/dev/null); unset SKEP_HOST; SKEP_ACCESS=$a skep service logs --failed shop_web`,
         );
       expect(await as("--role deployer --stack shop own")).toContain("| crash");
-      expect(await as("--role deployer --stack blog other")).toMatch(/^Error response.*stack.*\nexit 1/);
+      expect(await as("--role deployer --stack blog other")).toMatch(/^no such task or service.*\nexit 1/);
       expect(await as("--role viewer guest")).toMatch(/^Error response.*viewer.*\nexit 1/);
     });
 

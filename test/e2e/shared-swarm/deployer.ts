@@ -80,13 +80,13 @@ onRealHosts("a deployer of one stack", () => {
     [create("--label skep.socket=viewer"), "needs the grant socket=viewer"],
     [create("--network host"), "needs the grant host-network"],
     [create("--cap-add SYS_ADMIN"), "needs the grant cap-add=SYS_ADMIN"],
-    [create("--secret blog_key"), "needs the grant secret=blog_key"],
+    [create("--secret blog_key"), "secret not found: blog_key"],
     [create("--mount src=blog_data,dst=/m"), "needs the grant volume=blog_data"],
-    [create("--network $NETWORK"), "needs the grant network=blog_net"],
+    [create("--network $NETWORK"), "not found"],
     [create("").replace("shop_app", "blog_app").replace("  ", " "), "must start with shop_"],
-    [`service update -d --label-add com.docker.stack.namespace=shop $SERVICE`, "need the role deployer for that stack"],
-    ["service logs blog_web", "need the role deployer for that stack"],
-    ["stack rm blog", "need the role deployer for that stack"],
+    [`service update -d --label-add com.docker.stack.namespace=shop $SERVICE`, "not found"],
+    ["service logs blog_web", "no such task or service"],
+    ["stack rm blog", "othing found in stack"],
     [`network create ${own} shop_bridge`, "needs the role admin"],
     ["volume create shop_new", "needs the role admin"],
     ["create busybox true", "needs the role admin"],
@@ -98,7 +98,7 @@ onRealHosts("a deployer of one stack", () => {
   test.each([
     [create("--privileged"), "needs the grant privileged"],
     [create("--device /dev/null"), "needs the grant devices"],
-    ["service exec tools_agent true", "need the role deployer for that stack"],
+    ["service exec tools_agent true", "not found"],
   ])("skep %s is refused", async (line, right) => {
     expect(await ci.skep(words(line), { mayFail: true })).toMatchObject({ stderr: expect.stringContaining(right) });
   });

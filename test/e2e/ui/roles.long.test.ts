@@ -73,9 +73,9 @@ describe(...needs(["chromium"], "skep ui with a role"), () => {
   test("a deployer changes and reads only its own stack", async () => {
     const errors = await openAs("ci", "--role deployer --stack shop");
     await shows("ci · deployer of shop");
-    await open("Services", "blog_web");
-    await shows("revision 1");
-    expect(await page.locator("button:not(.ranges *)").count()).toBe(0);
+    await open("Services");
+    await shows("shop_registry");
+    expect(await page.innerText("main")).not.toContain("blog");
     await open("Configs", "shop_site.conf");
     await shows("PLANTED-config");
     await open("shop_registry", "Log");

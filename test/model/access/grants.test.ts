@@ -21,6 +21,7 @@ const contained = [
   "volume=uploads",
   "secret=wildcard.pem",
   "config=ca",
+  "logs",
 ];
 const root = [
   "bind=*",

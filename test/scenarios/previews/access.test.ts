@@ -39,15 +39,11 @@ test.each([false, true])(
     for (const stack of ["shop", "shop-pr-ices"]) {
       for (const flags of ["", "--expires 1h "])
         expect(await ci.deploy(`${flags}${stack}`, file)).toMatchObject(refused("permission denied"));
-      for (const line of [
-        `stack rm --auto 9 ${stack}`,
-        `stack rm ${stack}`,
-        `stack stop ${stack}`,
-        `service logs ${stack}_web`,
-        `service rm ${stack}_web`,
-      ])
+      for (const line of [`stack rm --auto 9 ${stack}`, `stack rm ${stack}`])
         expect(await ci.skep(line), line).toMatchObject(refused("permission denied"));
-      expect((await ci.ok(`service inspect ${stack}_web`)).out).not.toContain("PASSWORD=hidden");
+      expect(await ci.skep(`stack stop ${stack}`)).toMatchObject(refused("nothing found"));
+      for (const verb of ["logs", "rm", "inspect"])
+        expect(await ci.skep(`service ${verb} ${stack}_web`), verb).toMatchObject(refused(`${stack}_web`));
     }
     for (const line of ["shop-pr-2", "--expires 1h blog", "--expires 1h shop-pr-", "--expires 1h shop-pr-1_x"])
       expect(await ci.deploy(line, small), line).toMatchObject(refused("permission denied"));
@@ -65,7 +61,7 @@ test("the name of a preview that has ended gives no right to the ordinary stack 
   await ci.ok("stack rm --auto 999 shop-pr-1 shop-pr-2");
   for (const stack of ["shop-pr-1", "shop-pr-2"]) {
     expect((await deployed(`--auto 1 ${stack}`, small)).out).toContain("converged");
-    expect(await ci.skep(`service rm ${stack}_web`)).toMatchObject(refused("which is not a preview"));
+    expect(await ci.skep(`service rm ${stack}_web`)).toMatchObject(refused("not found"));
   }
 });
 
@@ -77,7 +73,7 @@ test("a preview gets no secret and no network of production", async () => {
     "networks: [a]}}\nnetworks: {a: {name: shop_default, external: true}}",
   ])
     expect(await ci.deploy("--expires 1h shop-pr-1", `services: {web: {image: web, ${rest}`)).toMatchObject(
-      refused("of the stack shop"),
+      refused("found"),
     );
 });
 

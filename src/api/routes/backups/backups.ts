@@ -21,6 +21,7 @@ import {
   parseCopyName,
   type SetupRequest,
   type SetupStep,
+  stateId,
   type TargetProbe,
   verifyModes,
 } from "../../../model/index.ts";
@@ -54,7 +55,10 @@ async function list(call: LeaderCall): Promise<ApiResponse> {
   const answer: BackupList = {
     ...rest,
     ...(Target !== undefined && seesHost(rights) && { Target }),
-    Backups: Backups.map((status) => asSeenBy(call, withProgress(call, status))),
+    // The state has a backup even if the view has no row for it.
+    Backups: Backups.filter(({ Name }) => Name !== stateId || !shared.isLimited).map((status) =>
+      asSeenBy(call, withProgress(call, status)),
+    ),
     ...(Unsaved && { Unsaved: [...Unsaved, ...homeless] }),
   };
   return jsonText(JSON.stringify(answer));

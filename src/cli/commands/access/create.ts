@@ -27,14 +27,15 @@ export const create = verb({
     address: list("Manager address that the client connects to, as HOST[:PORT] (default: the managers' own addresses)"),
     env: toggle("Print the credential as a value for the SKEP_ACCESS environment variable instead of writing a file"),
     expires: validity("Lifetime of the credential, such as 12h or 30d (default 90d)"),
-    grant: list(
-      `Grant a deployer an additional permission: ${[...grantKinds.values()].map(({ usage }) => usage).join(", ")}`,
-    ),
+    grant: list(`Grant an additional permission: ${[...grantKinds.values()].map(({ usage }) => usage).join(", ")}`),
     output: text("File to write (default NAME.dockercontext)", { short: "o", offers: "files" }),
     role: oneOf(["viewer", "deployer", "admin"], 'Role of the credential ("viewer", "deployer", "admin")'),
-    stack: list('Restrict a deployer to this stack, or to preview stacks that match a pattern such as "shop-pr-*"', {
-      offers: { names: ["stack"] },
-    }),
+    stack: list(
+      'Restrict a viewer or deployer to this stack, or to preview stacks that match a pattern such as "shop-pr-*"',
+      {
+        offers: { names: ["stack"] },
+      },
+    ),
   },
   async run({ flags, args: [name = ""], client, io }) {
     if (flags.role === undefined) throw new CliError("--role is required: viewer, deployer or admin");

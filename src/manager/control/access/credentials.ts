@@ -1,7 +1,7 @@
 // Creates, changes and revokes credentials. The store keeps the hash of a credential's public key, and no certificate.
 
 import { millis, newId, SwarmError, wallTime } from "../../../base/index.ts";
-import type { Credential } from "../../../gen/skep/v1/access.ts";
+import { AccessRole, type Credential, type Rights } from "../../../gen/skep/v1/access.ts";
 import type { AccessCa } from "../../../gen/skep/v1/objects.ts";
 import {
   type AccessPki,
@@ -10,8 +10,9 @@ import {
   hasLostRights,
   type RightsChange,
   validateCredential,
+  validateValidity,
 } from "../../../model/index.ts";
-import { nameKey, saveRevocation, type Transaction, type View } from "../../../store/index.ts";
+import { nameKey, requireLevel, saveRevocation, type Transaction, type View } from "../../../store/index.ts";
 import type { PartModules } from "../requests/write.ts";
 
 /** @limit Access: credentials of a swarm, including expired ones */
@@ -29,6 +30,13 @@ export interface IssuedCredential {
   /** PEM: the client's certificate, and that of the authority. */
   readonly certificate: string;
   readonly authority: string;
+}
+
+interface CredentialChange extends RightsChange {
+  /** Ends a suspension. */
+  readonly resumes?: boolean;
+  /** The credential expires this long from now, also if it has expired already. */
+  readonly validMs?: number | undefined;
 }
 
 export class Credentials {
@@ -58,14 +66,19 @@ export class Credentials {
     return { credential, certificate, authority: authority.certificate };
   }
 
-  /** Changes a credential's rights, or ends its suspension. The certificate stays valid, because it holds no rights. */
-  async update(requestId: string, nameOrId: string, change: RightsChange, resumes = false): Promise<Credential> {
-    const { store, writes } = this.#modules;
+  /** The certificate stays valid, because managers read the rights and the expiry from the store. */
+  async update(requestId: string, nameOrId: string, change: CredentialChange): Promise<Credential> {
+    const { store, writes, clock } = this.#modules;
+    const { resumes, validMs } = change;
+    if (validMs !== undefined) validateValidity(validMs);
     const id = await writes.once(requestId, (tx) => {
       const credential = findCredential(tx, nameOrId);
       const rights = credential.rights && changedRights(credential.rights, change);
-      tx.put("credential", { ...credential, rights, ...(resumes && { isSuspended: undefined }) });
-      if (rights && credential.rights && hasLostRights(credential.rights, rights)) saveRevocation(tx);
+      if (rights) requireHonoured(tx, rights);
+      const expiresAt = validMs === undefined ? credential.expiresAt : wallTime(clock.now() + validMs);
+      tx.put("credential", { ...credential, rights, expiresAt, ...(resumes && { isSuspended: undefined }) });
+      const losesRights = rights && credential.rights && hasLostRights(credential.rights, rights);
+      if (losesRights || millis(expiresAt) < millis(credential.expiresAt)) saveRevocation(tx);
       return credential.id;
     });
     return findCredential(store, id);
@@ -84,6 +97,7 @@ export class Credentials {
   #insert(tx: Transaction, request: CredentialRequest, keyHash: string): string {
     const { name, rights, validMs, serverNames, creators = [] } = request;
     const { clock, random } = this.#modules;
+    requireHonoured(tx, rights);
     const before = named(tx, name);
     if (before && millis(before.expiresAt) > clock.now())
       throw new SwarmError(
@@ -115,6 +129,12 @@ export class Credentials {
     });
     return id;
   }
+}
+
+/** An older manager would show such a viewer every stack. @compat 0.10 */
+function requireHonoured(view: View, { role, stacks, grants }: Rights): void {
+  if (role === AccessRole.VIEWER && stacks.length + grants.length > 0)
+    requireLevel(view, 11, "a viewer with stacks or grants");
 }
 
 /** Takes a new authority with the first credential. So revoking all credentials replaces a stolen authority. */

@@ -102,6 +102,7 @@ const kinds = {
     accepts: (value) => /^[1-9]\d*$/.test(value) && Number(value) <= previewsMax,
     isRoot: never,
   },
+  logs: { usage: "logs", help: "For a viewer: the logs of its stacks' services and sites", isRoot: never },
   network: { usage: "network=NAME", help: "Join a network outside your stacks", accepts: isName, isRoot: never },
   volume: { usage: "volume=NAME", help: "Mount a volume outside your stacks", accepts: isName, isRoot: never },
   secret: { usage: "secret=NAME", help: "Use a secret outside your stacks", accepts: isName, isRoot: never },

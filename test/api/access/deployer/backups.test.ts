@@ -39,7 +39,7 @@ test("a deployer sets no target, and requests no backup of the state or of anoth
 test("a deployer sees only its own errors and no target, and nobody sees a key", async () => {
   const { carol, admin } = await withBackups();
   const { json } = await carol("GET /skep/v1/backups");
-  expect(json["Backups"]).toMatchObject([{ Name: "@state" }, { Error: hiddenValue }, { Error: "output of shop" }]);
+  expect(json["Backups"]).toMatchObject([{ Error: "output of shop" }]);
   expect(JSON.stringify(json)).not.toContain("/mnt/hidden");
   for (const path of ["/skep/v1/backups", "/swarm", "/skep/v1/problems"])
     expect(JSON.stringify(await admin(`GET ${path}`))).not.toMatch(/hidden-(key|recovery)/);
@@ -54,7 +54,8 @@ test("a deployer sets a dump only on a service whose rights it has", async () =>
 });
 
 test("the commands of a dump are hidden from a caller that does not manage the service", async () => {
-  const { carol, admin, create } = await withBackups();
+  const { viewer, admin, create } = await withBackups();
+  const carol = await viewer();
   const Labels = { ...inStack("blog"), "skep.backup.dump": "dump -pSECRET", "skep.backup.load": "load -pSECRET" };
   await create("service", service("blog_sql", volume("blog_sql"), {}, { Labels }));
   expect(JSON.stringify(await admin("GET /services/blog_sql"))).toContain("-pSECRET");

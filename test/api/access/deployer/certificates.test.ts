@@ -5,7 +5,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { SiteCertificate } from "../../../../src/gen/skep/v1/certificates.ts";
 import { needs } from "../../../support/programs.ts";
 import { SiteAuthority } from "../../../support/site-certificates.ts";
-import { accepted, inStack, refused, service, twoStacks } from "./swarm.ts";
+import { accepted, inStack, missing, refused, service, twoStacks } from "./swarm.ts";
 
 const rotate = "POST /skep/v1/secrets/tls_site/rotate";
 const grant = "certificate=tls_site";
@@ -33,7 +33,7 @@ describe(...needs(["openssl"], "a deployer's secret that is a certificate"), () 
   test("cannot be changed while another stack's site uses it", async () => {
     const { owner, secret, firstId, store } = await withSiteIn("site");
     const before = [...store.table("secret").all()];
-    const refusal = refused(`the certificate of service site_web, needs the grant ${grant}`);
+    const refusal = refused(`the certificate of service [hidden by role], needs the grant ${grant}`);
     expect(await owner(rotate, secret())).toMatchObject(refusal);
     expect(await owner(`${rotate}?dryRun=1`, secret())).toMatchObject(refusal);
     expect(await owner("POST /skep/v1/secrets/tls_site/rollback")).toMatchObject(refusal);
@@ -56,7 +56,7 @@ describe(...needs(["openssl"], "a deployer's secret that is a certificate"), () 
     expect(renewed).toMatchObject(accepted);
     expect(await job(rotate, secret("other.test"))).toMatchObject({ status: 400 });
     expect(await job("DELETE /secrets/tls_site")).toMatchObject({ message: expect.stringContaining("in use") });
-    expect(await stranger(rotate, secret())).toMatchObject(refused("tls_site"));
+    expect(await stranger(rotate, secret())).toMatchObject(missing);
     const Secrets = [{ SecretID: renewed.json["ID"], SecretName: "tls_site", File: { Name: "key" } }];
     expect(await job("POST /services/create", service("tls_reader", { Secrets }))).toMatchObject(
       refused("more permissions"),

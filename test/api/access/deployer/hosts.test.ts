@@ -220,7 +220,7 @@ describe("a volume that a node has already", () => {
   test.each([
     [{ options: { type: "none", o: "bind", device: "/" } }, "with a driver or driver options on h2"],
     [{ driver: "plugin" }, "with a driver or driver options on h2"],
-    [{ labels: inStack("blog") }, "of the stack blog"],
+    [{ labels: inStack("blog") }, "of the stack [hidden by role]"],
     [{ containers: [{ name: "portainer", isRunning: true, hasEnded: false }] }, "of the container portainer on h2"],
   ])("needs a grant, case %#", async (copy, text) => {
     const { ci, deployer, addCopy } = await twoStacks();

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { users } from "../../../worker/sites/support.ts";
-import { accepted, inStack, refused, service, twoStacks } from "./swarm.ts";
+import { accepted, inStack, missing, refused, service, twoStacks } from "./swarm.ts";
 
 const site = (stack: string, route: string, labels = {}) => ({
   ...service(`${stack}_site`),
@@ -12,13 +12,9 @@ test("a deployer closes and reads only the sites of its own stacks", async () =>
   await create("service", site("one", "a.test:80,shared.test:80"));
   await create("service", site("two", "b.test:80,shared.test/two:80"));
   const one = await deployer(["one"], "site=*.test");
-  for (const request of [
-    "POST b.test/maintenance",
-    "DELETE b.test/maintenance",
-    "POST shared.test/maintenance",
-    "GET logs?site=b.test",
-  ])
-    expect(await one(request.replace(" ", " /skep/v1/sites/"))).toMatchObject(refused("stack"));
+  for (const request of ["POST b.test/maintenance", "DELETE b.test/maintenance", "GET logs?site=b.test"])
+    expect(await one(request.replace(" ", " /skep/v1/sites/"))).toMatchObject(missing);
+  expect(await one("POST /skep/v1/sites/shared.test/maintenance")).toMatchObject(refused("stack"));
   expect(store.table("protection").size).toBe(0);
   expect(await one("POST /skep/v1/sites/a.test/maintenance")).toMatchObject(accepted);
 });
@@ -36,7 +32,7 @@ test.each([
   expect(await one("POST /services/create", using)).toMatchObject(refused(`${kind}=two_users`));
   await create("service", using);
   expect(await two(`POST /skep/v1/${kind}s/two_users/rotate`, { ...payload, Data: btoa(users.bob) })).toMatchObject(
-    refused("one_site"),
+    refused("is in use by service [hidden by role]"),
   );
 });
 

@@ -46,14 +46,14 @@ test("deploys, replaces a service with a job, and prunes", async () => {
 test.each([
   ["last: {image: a, volumes: [/etc:/etc]}", "", "needs the grant bind=/etc"],
   ["last: {image: a, networks: {default: {aliases: [blog_web]}}}", "", "refers to the service blog_web"],
-  ["last: {image: a, networks: [blog_net]}", "networks: {blog_net: {external: true}}", "network=blog_net"],
+  ["last: {image: a, networks: [blog_net]}", "networks: {blog_net: {external: true}}", "could not be found"],
   [
     "last: {image: a, networks: [lan]}",
     "networks: {lan: {ipam: {config: [{subnet: 10.9.0.0/24}]}}}",
     "network-options",
   ],
   ["last: {image: a, configs: [c]}", "configs: {c: {name: plain, content: a}}", "must start with shop_"],
-  ["last: {image: a, configs: [c]}", "configs: {c: {name: blog_conf, content: conf}}", "belongs to the stack blog"],
+  ["last: {image: a, configs: [c]}", "configs: {c: {name: blog_conf, content: conf}}", "must start with shop_"],
   ["agent: {image: a, deploy: {mode: replicated-job}}", "", "shop_agent has more permissions than you"],
   ["last: {image: a}", "", "shop_agent has more permissions than you", "--prune"],
 ])("a refusal leaves the swarm as it was, case %#", async (services, rest, text, ...flags) => {

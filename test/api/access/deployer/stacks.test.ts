@@ -10,10 +10,11 @@ import { AccessRole } from "../../../../src/gen/skep/v1/access.ts";
 import { Node } from "../../../../src/gen/skep/v1/objects.ts";
 import { Volume } from "../../../../src/gen/skep/v1/volume.ts";
 import { ExecBroker } from "../../../../src/manager/exec/index.ts";
+import { hiddenValue } from "../../../../src/model/index.ts";
 import { revisionOf } from "../../../../src/store/index.ts";
 import { aServiceSpec, aTask } from "../../../support/memory.ts";
 import { workerId } from "../../fixture.ts";
-import { accepted, inStack, privileged, refused, service, twoStacks, volume } from "./swarm.ts";
+import { accepted, inStack, missing, privileged, refused, service, twoStacks, volume } from "./swarm.ts";
 
 type Swarm = Awaited<ReturnType<typeof twoStacks>>;
 
@@ -75,14 +76,20 @@ describe("routes", () => {
       site: ["blog.test"],
     };
     const { version } = store;
+    // A name alone shows whose a stack or a volume is. Any other object is as missing as one that does not exist.
+    const byName: Readonly<Record<string, object>> = {
+      stack: refused("stack blog"),
+      volume: refused("outside your stacks"),
+    };
+    const expected = path === "/networks/{id}" ? refused("needs the role admin") : (byName[object] ?? missing);
     for (const input of inputs[object] ?? expect.unreachable())
-      expect(await ci(`${method} ${path.replace("{id}", input)}`, {})).toMatchObject(refused("stack blog"));
+      expect(await ci(`${method} ${path.replace("{id}", input)}?stdout=1`, {})).toMatchObject(expected);
     expect(store.version).toBe(version);
   });
 
   test("a plan and a rebalance refuse a service of another stack", async () => {
     const { ci } = await twoStacks();
-    const refusal = refused("service blog_web belongs to the stack blog: you need the role deployer for that stack");
+    const refusal = { status: 404, message: "service blog_web not found" };
     expect(await ci("POST /skep/v1/services/plan", { Service: "blog_web", Rollback: true })).toMatchObject(refusal);
     const own = { Service: "shop_web", Spec: service("shop_web") };
     const planStack = (body: object) => ci("POST /skep/v1/stacks/plan", body);
@@ -141,8 +148,8 @@ describe("names and labels", () => {
       ["blog_a", inStack("blog"), "belongs to the stack blog"],
       ["blog_a", inStack("shop"), "must start with shop_"],
       ["shopping", inStack("shop"), "must start with shop_"],
-      ["shop_x_a", inStack("shop"), "the name shop_x_a belongs to the stack shop_x"],
-      ["shop_X_a", inStack("shop"), "belongs to the stack shop_x"],
+      ["shop_x_a", inStack("shop"), "the name shop_x_a belongs to the stack [hidden by role]"],
+      ["shop_X_a", inStack("shop"), "belongs to the stack [hidden by role]"],
     ])("may not be %s with %j", async (Name, Labels, text) => {
       const { ci, deployer } = await twoStacks();
       await deployer(["shop_x"]);
@@ -182,10 +189,13 @@ describe("names and labels", () => {
     ["volume=data", () => service("shop_a", volume("data"))],
   ])("an object of others needs the grant %s, case %#", async (grant, specIn) => {
     const swarm = await twoStacks();
-    expect(await swarm.ci("POST /services/create", specIn(swarm))).toMatchObject(refused(`needs the grant ${grant}`));
+    const [kind, name = ""] = grant.split("=");
+    // The refusal tells no name that the request does not have.
+    const shown = kind === "network" && !JSON.stringify(specIn(swarm)).includes(name) ? hiddenValue : name;
+    const refusal = refused(`needs the grant ${kind}=${shown}`);
+    expect(await swarm.ci("POST /services/create", specIn(swarm))).toMatchObject(refusal);
     const granted = await swarm.deployer(["shop"], grant);
     expect(await granted("POST /services/create", specIn(swarm))).toMatchObject(accepted);
-    const [kind, name] = grant.split("=");
     const path = kind === "volume" ? "/skep/v1/volumes" : `/${kind}s`;
     expect(await granted(`DELETE ${path}/${name}`)).toMatchObject({ status: 403 });
   });
@@ -198,17 +208,19 @@ describe("names and labels", () => {
     expect(await update(ci, service("shop_old", { ...volume("shop_x_old"), Args: ["a"] }))).toMatchObject(accepted);
     const createWith = (client: typeof ci, name: string, source: string) =>
       client("POST /services/create", service(name, volume(source)));
-    expect(await createWith(other, "shop_x_a", "shop_x_old")).toMatchObject(refused("of the stack shop needs"));
-    expect(await createWith(ci, "shop_a", "shop_x_new")).toMatchObject(refused("of the stack shop_x needs"));
+    expect(await createWith(other, "shop_x_a", "shop_x_old")).toMatchObject(
+      refused("of the stack [hidden by role] needs"),
+    );
+    expect(await createWith(ci, "shop_a", "shop_x_new")).toMatchObject(refused("of the stack [hidden by role] needs"));
   });
 
   test.each<[object, object, string | undefined]>([
     [{}, joins("shop_net", "blog_web"), "refers to the service blog_web"],
-    [{}, joins("shop_net", "Tasks.BLOG_web.proxy"), "refers to the service blog_web"],
-    [{}, joins("shop_net", "blog_later"), "belongs to the stack blog"],
+    [{}, joins("shop_net", "Tasks.BLOG_web.proxy"), "refers to the service [hidden by role]"],
+    [{}, joins("shop_net", "blog_later"), "belongs to the stack [hidden by role]"],
     [{ Hostname: "blog_web" }, joins("shop_net"), "refers to the service blog_web"],
     [{ Hostname: '{{if .Task.ID}}{{"b"}}{{end}}' }, joins("shop_net"), "the template in the hostname"],
-    [{}, joins("proxy", "cache"), "which blog_redis already uses in the shared network proxy"],
+    [{}, joins("proxy", "cache"), "which [hidden by role] already uses in the shared network proxy"],
     [{}, joins("proxy", "example.com"), "could shadow a domain"],
     [{}, joins("proxy", "redis", "mine"), undefined],
     [{ Hostname: "{{.Node.Hostname}}" }, joins("proxy"), undefined],
@@ -329,7 +341,7 @@ test("a run belongs to its caller, and a connection needs a recorded port-forwar
   expect(await swarm.ci(`DELETE /skep/v1/runs/${swarm.shop.service}`)).toMatchObject({ status: 404 });
   expect(await swarm.ci(`DELETE ${path}`)).toMatchObject(accepted);
   expect((await swarm.ci("POST /skep/v1/services/shop_web/connect?port=1")).message).toContain("No such port-forward");
-  expect(await swarm.ci("POST /skep/v1/services/blog_web/connect?port=1")).toMatchObject(refused("stack blog"));
+  expect(await swarm.ci("POST /skep/v1/services/blog_web/connect?port=1")).toMatchObject(missing);
   await swarm.create("service", service("shop_agent", privileged));
   expect(await swarm.ci("POST /skep/v1/services/shop_agent/run", command)).toMatchObject(refused("privileged"));
   expect(await swarm.ci("POST /skep/v1/stacks/shop/stop", { Services: ["shop_web"] })).toMatchObject(

@@ -5,7 +5,7 @@ import { Api } from "../../../../src/api/index.ts";
 import type { EngineRequest } from "../../../../src/api/modules.ts";
 import { systemRandom } from "../../../../src/base/host/index.ts";
 import { newId, SwarmError, silentLog, silentMetrics, singleChunk, wallTime } from "../../../../src/base/index.ts";
-import { AccessRole, Credential } from "../../../../src/gen/skep/v1/access.ts";
+import { AccessRole, Credential, type Rights } from "../../../../src/gen/skep/v1/access.ts";
 import { VolumeCopy } from "../../../../src/gen/skep/v1/copies.ts";
 import { createInsight } from "../../../../src/manager/insight/index.ts";
 import { type NodeCopies, stackLabel } from "../../../../src/model/index.ts";
@@ -21,6 +21,7 @@ export type Client = (request: string, body?: unknown) => Promise<Answer>;
 
 export const inStack = (stack: string) => ({ [stackLabel]: stack });
 export const refused = (text: string) => ({ status: 403, message: expect.stringContaining(text) });
+export const missing = { status: 404, message: expect.stringContaining("not found") };
 export const accepted = { message: "" };
 
 /** The stack is the part of the name before its last underscore. */
@@ -108,9 +109,11 @@ export async function twoStacks() {
     };
   const admin = clientOf();
 
-  async function deployer(stacks: readonly string[], ...grants: readonly string[]): Promise<Client> {
+  const deployer = (stacks: readonly string[], ...grants: readonly string[]) =>
+    holderOf({ role: AccessRole.DEPLOYER, stacks, grants });
+
+  async function holderOf(rights: Rights): Promise<Client> {
     const id = newId(systemRandom);
-    const rights = { role: AccessRole.DEPLOYER, stacks, grants };
     const row = Credential.fromPartial({ id, name: id, rights, expiresAt: wallTime(Date.now() + 3_600_000) });
     await writer.update((tx) => tx.put("credential", row));
     return clientOf(id);
@@ -162,6 +165,7 @@ export async function twoStacks() {
     shop,
     blog,
     deployer,
+    viewer: () => holderOf({ role: AccessRole.VIEWER, stacks: [], grants: [] }),
     create,
     update,
     addCopy,

@@ -39,7 +39,7 @@ import {
 import { certificateUsers } from "../../certificates/users.ts";
 import { currentOf, versionsOf } from "../../payloads/versions.ts";
 import { asStored } from "./asked-spec.ts";
-import { nameNeeds, requireOwnName } from "./names.ts";
+import { nameNeeds, ownStackOf, requireOwnName } from "./names.ts";
 import { ownerText, Reach } from "./reach.ts";
 import { recordNeeds, sharedSiteNeeds } from "./sites.ts";
 import { otherOwner, usesVolume, volumeNeeds, volumesOf, wholeVolume } from "./volumes.ts";
@@ -123,7 +123,9 @@ export class Deployer extends Reach {
       requireGrants([{ what: `the directory ${name}`, grant: `bind=${name}` }], this.rights);
       return this.#requireUsers(`directory ${name}`, this.usersOf(mountsDirectory));
     }
-    this.#requireUsers(`volume ${name}`, this.usersOf(usesVolume(wholeVolume(exactly(name)))));
+    // The refusal of a foreign name must not tell whether a service uses it.
+    const isForeign = this.isLimited && ownStackOf(this, exactly(name)) === undefined;
+    if (!isForeign) this.#requireUsers(`volume ${name}`, this.usersOf(usesVolume(wholeVolume(exactly(name)))));
     const owner = otherOwner(this, exactly(name));
     requireGrants(needIf(owner !== undefined, `changing the volume ${name} ${owner}`, undefined), this.rights);
   }

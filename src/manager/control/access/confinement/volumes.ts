@@ -61,7 +61,7 @@ export function otherOwner(reach: Reach, given: NamePattern): string | undefined
   const surelyUses = (spec: ServiceSpec): boolean => volumesOf(spec).some((each) => deepEqual(each.name, name));
   const stronger = reach.strongerOwner(uses, surelyUses);
   if (!reach.isLimited) return anonymousName.test(name.fixed) ? "of another container" : stronger;
-  if (ownStackOf(reach, name) === undefined) return ownerText(conflictingStackFor(reach, exactly(name.head)));
+  if (ownStackOf(reach, name) === undefined) return ownerText(undefined);
   // Two stacks may claim the name. Then the stack that uses the volume keeps it.
   if (reach.usersOf(surelyUses).some((spec) => managesStack(reach.rights, stackOf(spec)))) return stronger;
   const stacks = reach.usersOf(uses).flatMap((spec) => stackOf(spec) ?? []);
