@@ -29,7 +29,7 @@ export const areas: Readonly<Record<string, Area>> = {
     tests: ["access/", "services/secrets", "shared-swarm/"],
   },
   apps: { sources: ["examples/"], tests: ["apps/"] },
-  backups: { names: ["backups", "quiesce", "restic"], tests: ["backups/", `!${disasters}`], isLarge: true },
+  backups: { names: ["backups", "erasure", "quiesce", "restic"], tests: ["backups/", `!${disasters}`], isLarge: true },
   certificates: { names: ["certificates"], tests: ["certificates/"] },
   clients: {
     sources: ["src/api/{*,attach/,decode/,encode/,events/,host/,relay/,routes/}", "src/docker/", "src/gotemplate/"],

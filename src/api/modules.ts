@@ -7,6 +7,7 @@ import {
   type Convergence,
   type DrainPlan,
   type DrainStatus,
+  type ErasurePlan,
   type Explanation,
   type FoundFile,
   type KeptGeneration,
@@ -264,6 +265,10 @@ export interface LeaderParts {
   readonly archives: VolumeArchives;
   readonly recovery: BackupRestores;
   readonly keptBackups: KeptBackups;
+  readonly eraser: {
+    plan(stack: string, signal: AbortSignal): Promise<ErasurePlan>;
+    start(requestId: string, stack: string, signal: AbortSignal): Promise<void>;
+  };
   readonly claimCheck: {
     replaceOriginal(source: BackupTarget): Promise<void>;
     resumeBackups(source: BackupTarget): Promise<void>;

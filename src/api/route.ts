@@ -50,6 +50,7 @@ export const actions = {
   create: "created",
   update: "changed",
   remove: "removed",
+  erase: "erasure requested",
   revoke: "revoked",
   rollback: "rolled back",
   "run-job": "run requested",

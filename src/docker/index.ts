@@ -31,6 +31,7 @@ export * from "./convergence.ts";
 export type * from "./convergence-report.ts";
 export { differences } from "./differences.ts";
 export * from "./enum-names.ts";
+export type * from "./erasure.ts";
 export type { Labels } from "./fields.ts";
 export type * from "./host-access.ts";
 export type * from "./images.ts";

@@ -8,7 +8,15 @@ import { Scheduler } from "../scheduler/index.ts";
 import { isLeadershipLost, type LoopModules, type Writer } from "../store/index.ts";
 import { Allocator } from "./allocator/index.ts";
 import { Autoscaler } from "./autoscaler/index.ts";
-import { BackupLoop, ClaimCheck, DataRollbacks, ImageRestorer, KeptBackups, PoolPointTaker } from "./backups/index.ts";
+import {
+  BackupLoop,
+  ClaimCheck,
+  DataRollbacks,
+  ImageRestorer,
+  KeptBackups,
+  PoolPointTaker,
+  StackBackups,
+} from "./backups/index.ts";
 import { Recovery } from "./backups/recovery/index.ts";
 import { Ca, type Pki, RootRotator } from "./ca/index.ts";
 import { CertificateIssuer } from "./certificates/index.ts";
@@ -24,6 +32,7 @@ import {
   VersionReaper,
 } from "./control/index.ts";
 import { Dispatcher, findOnNodes, findTaggedOnNodes, findTagOnNodes, taskAssignment } from "./dispatcher/index.ts";
+import { Eraser } from "./erasure/index.ts";
 import { ExecBroker, OneOffReaper, TaskContainers } from "./exec/index.ts";
 import type { ManagerFiles, ManagerHost } from "./host-modules.ts";
 import { ImageKeeper, type ImageReplica, Intake } from "./images/index.ts";
@@ -96,6 +105,7 @@ export class LeaderRuntime {
   readonly provisionalHomes: ProvisionalHomes;
   readonly archives: Archives;
   readonly keptBackups: KeptBackups;
+  readonly eraser: Eraser;
   readonly recovery: Recovery;
   readonly backups: BackupLoop;
   readonly claimCheck: ClaimCheck;
@@ -199,6 +209,8 @@ export class LeaderRuntime {
     this.claimCheck = new ClaimCheck(featureOf("backups"));
     this.backups = new BackupLoop({ ...featureOf("backups"), claimCheck: this.claimCheck });
     this.keptBackups = new KeptBackups({ ...featureOf("backups"), runs: this.backups });
+    const stackBackups = new StackBackups({ ...featureOf("backups"), runs: this.backups });
+    this.eraser = new Eraser({ ...featureOf("control"), control, stackBackups });
     const { imageFiles, imageReplica: replica } = modules;
     this.imageIntake = imageFiles && replica && new Intake({ ...modules, ...imageFiles, replica, signal });
     this.provisionalHomes = new ProvisionalHomes(featureOf("control"));
@@ -228,6 +240,7 @@ export class LeaderRuntime {
         isClockWrong: async () =>
           (await problems()).some(({ Kind, Object: { ID } }) => Kind === "clock-skew" && ID === modules.self.nodeId),
       }),
+      eraser: this.eraser,
       sharedDirectories: new SharedDirectoryWatcher(featureOf("control")),
       externalVolumes: new ExternalVolumeReaper(featureOf("control")),
       provisionalHomes: this.provisionalHomes,

@@ -18,6 +18,8 @@ export const firstLevels = {
   countsAllClients: 11,
   /** It tells whether it has removed the containers of a service. @compat 0.10 */
   listsContainers: 11,
+  /** It deletes what it has of a stack. @compat 0.10 */
+  erasesStacks: 11,
   /** It reads the logs of removed services with those of their successor. @compat 0.10 */
   readsNamesakes: 11,
 } as const satisfies Readonly<Record<string, number>>;

@@ -48,6 +48,7 @@ const codes: Readonly<Record<TableName, TableCode>> = {
   journalEvent: TableCode.JOURNAL_EVENT,
   journalMark: TableCode.JOURNAL_MARK,
   tombstone: TableCode.TOMBSTONE,
+  erasure: TableCode.ERASURE,
   credential: TableCode.CREDENTIAL,
 };
 const names = new Map(Object.entries(codes).map(([name, code]) => [code, name as TableName]));

@@ -5,6 +5,7 @@ import type { Credential } from "../gen/skep/v1/access.ts";
 import type { AuditPage } from "../gen/skep/v1/audit.ts";
 import type { BackupRecord } from "../gen/skep/v1/backup_record.ts";
 import type { AcmeAccount, SiteCertificate } from "../gen/skep/v1/certificates.ts";
+import type { Erasure } from "../gen/skep/v1/erasure.ts";
 import type { Image } from "../gen/skep/v1/images.ts";
 import type { JournalEvent, JournalMark } from "../gen/skep/v1/journal.ts";
 import type { Login } from "../gen/skep/v1/login.ts";
@@ -85,6 +86,7 @@ export interface Rows {
   journalEvent: JournalEvent;
   journalMark: JournalMark;
   tombstone: Tombstone;
+  erasure: Erasure;
   credential: Credential;
 }
 
@@ -142,6 +144,7 @@ export interface Indexes {
   journalEvent: "kind" | "object";
   journalMark: "isProblem";
   tombstone: never;
+  erasure: never;
   credential: never;
 }
 
@@ -244,6 +247,7 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
   journalEvent: { kind: byField((event) => event.kind), object: byField((event) => event.objectId) },
   journalMark: { isProblem: byField((mark) => (mark.began ? "yes" : "")) },
   tombstone: {},
+  erasure: {},
   credential: {},
 };
 

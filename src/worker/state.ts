@@ -95,6 +95,8 @@ export interface LocalState {
   write(changes: readonly LocalChange[]): Promise<void>;
   /** Sets `isOutdated`, even on a full disk. It survives a power cut. Absent: the state has no such mark. */
   setOutdated?(isOutdated: boolean): Promise<void>;
+  /** Makes the files lose the tasks that were forgotten. Absent: the state has no files. */
+  compact?(): Promise<void>;
 }
 
 /** An in-memory state that lasts as long as the object, for simulations. */

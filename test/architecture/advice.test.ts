@@ -26,6 +26,7 @@ const guarded: Readonly<Record<string, string>> = {
   "image prune": "keeps the images of services and releases",
   "move back": "refuses once a migration is being finished",
   "move finish": "asks",
+  "stack erase": "lists what it deletes and asks, unless the erasure has already begun",
   "stack rollback": "refuses to lose data, and without --to asks before it undoes what has not failed",
   "swarm init": "refuses a node that is in a swarm",
   "system restore": "refuses a manager, and a worker that finds a manager running",

@@ -13,6 +13,7 @@ import { containerRoutes } from "./containers.ts";
 import { defaultsRoutes } from "./defaults.ts";
 import { distributionRoutes } from "./distribution.ts";
 import { drillRoutes } from "./drill.ts";
+import { erasureRoutes } from "./erasure.ts";
 import { execRoutes } from "./exec.ts";
 import { historyRoutes } from "./history.ts";
 import { imageRoutes } from "./images.ts";
@@ -84,6 +85,7 @@ export const routes: readonly Route[] = [
   ...stackRoutes,
   ...stackStateRoutes,
   ...releaseRoutes,
+  ...erasureRoutes,
   ...projectRoutes,
   ...insightRoutes,
   ...overviewRoutes,

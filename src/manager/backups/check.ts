@@ -86,5 +86,7 @@ async function prune(id: string, context: RunContext): Promise<void> {
   const { target, signal, progress } = context;
   progress("pruning");
   await target.requireClaim(signal);
-  for (const repository of await repositoriesOf(id, context)) await target.restic.prune(repository, signal);
+  const { followsErasure } = backupRecordOf(context.store, id);
+  for (const repository of await repositoriesOf(id, context))
+    await target.restic.prune(repository, signal, followsErasure);
 }

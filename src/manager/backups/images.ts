@@ -12,19 +12,23 @@ const rowsPerWrite = 50;
 const checkEveryMs = 2_000;
 const retry = { firstMs: 10_000, maxMs: 600_000 };
 
-/** Makes no snapshot while the newest one has all images. */
+/** Makes no snapshot while the newest one has all images, unless that one `hasErased` images too. */
 export async function saveImages(
   target: Target,
   generation: number,
   modules: BackupModules,
   signal: AbortSignal,
+  hasErased = false,
 ): Promise<void> {
   const { store, writer, imageFiles } = modules;
   const images = namedImages(store).filter(({ holders }) => holders.length > 0);
-  if (imageFiles === undefined || images.length === 0) return;
+  if (imageFiles === undefined || (images.length === 0 && !hasErased)) return;
   const snapshots = await imageSnapshots(target, signal);
   const newest = snapshots?.at(-1);
-  if (images.every(({ backupSnapshot }) => backupSnapshot === newest?.id)) return;
+  const isCurrent = hasErased
+    ? newest === undefined
+    : images.every(({ backupSnapshot }) => backupSnapshot === newest?.id);
+  if (isCurrent) return;
   if (snapshots === undefined) await target.restic.create(target.images, signal);
   const facts = target.factsOf("files", {
     generation: Math.max(generation, newest?.generation ?? 0),

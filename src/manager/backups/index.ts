@@ -21,6 +21,7 @@
 
 export { ClaimCheck, claimWaitMs, dataHoldOf } from "./claim-check.ts";
 export { removeDeadLocks } from "./dead-locks.ts";
+export { StackBackups } from "./erasure.ts";
 export { ImageRestorer } from "./images.ts";
 export { KeptBackups } from "./kept.ts";
 export { BackupLoop } from "./loop.ts";

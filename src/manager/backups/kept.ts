@@ -121,7 +121,7 @@ function isInSwarm(view: View, id: string): boolean {
 }
 
 /** A target without the state's repository is not the target, so that is no empty list. */
-function snapshotsOf(target: Target, id: string, signal: AbortSignal): Promise<readonly BackupSnapshot[]> {
+export function snapshotsOf(target: Target, id: string, signal: AbortSignal): Promise<readonly BackupSnapshot[]> {
   return target.restic.snapshots(target.repositoryOf(id), signal).catch(async (error: unknown) => {
     if (!isKind(error, "NotFound") || id === stateId) throw error;
     await snapshotsOf(target, stateId, signal);

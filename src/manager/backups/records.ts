@@ -21,6 +21,7 @@ import {
   type BackupPlan,
   backupPlansOf,
   backupRecordOf,
+  mayWrite,
   requestStateRun,
   specOf,
   type Transaction,
@@ -53,9 +54,11 @@ export function upToDate(
   const isUrgent = pattern && !record.handledUntil && (formerDirectoryOf(view, id) || row?.provisionalHome);
   const requested = record.requested + (isUrgent ? 1 : 0);
   const formerKeep = isOpenToDeployers(view, service) && formerKeepOf(record, labels, nowMs);
+  const stack = service && mayWrite(view, "backup.stack") ? (stackOf(specOf(view, service)) ?? "") : record.stack;
   const next = {
     ...record,
     ...(formerKeep && { formerKeep }),
+    ...(stack !== record.stack && (stack || record.stack) && { stack }),
     requested,
     labels,
     handledUntil,

@@ -40,6 +40,15 @@ export function expiredSnapshots(
   return expired;
 }
 
+/**
+ * The snapshots of stored images that no state from this time on can name, because a newer one existed by then. They age
+ * only with new images, so an erased stack's would otherwise stay for good.
+ */
+export function replacedBefore(snapshots: readonly Pick<BackupSnapshot, "id" | "timeMs">[], ms = 0): readonly string[] {
+  const newest = snapshots.findLastIndex(({ timeMs }) => timeMs < ms);
+  return snapshots.slice(0, Math.max(0, newest)).map(({ id }) => id);
+}
+
 /** Returns how long the record's backups are kept now. */
 export function keepMsOf({ labels, formerKeep, generation }: BackupRecord, nowMs: number): number {
   const holds = formerKeep?.generation === generation && nowMs < millis(formerKeep.until);

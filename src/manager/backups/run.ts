@@ -11,7 +11,7 @@ import { imageSnapshots, saveImages } from "./images.ts";
 import type { BackupModules } from "./modules.ts";
 import type { Pacing } from "./pacing.ts";
 import { change, storedText } from "./records.ts";
-import { expiredSnapshots, keepMsOf } from "./retention.ts";
+import { expiredSnapshots, keepMsOf, replacedBefore } from "./retention.ts";
 import { Displaced, type Target } from "./target.ts";
 
 export interface RunContext extends BackupModules {
@@ -87,7 +87,7 @@ export async function saveState({ record }: BackupPlan, context: RunContext): Pr
 /** Expires old snapshots. A damaged repository keeps all snapshots, because the newer ones may be the damaged ones. */
 export async function forgetExpired({ id, pattern, keepMs }: BackupPlan, context: RunContext): Promise<void> {
   const { store, writer, clock, log, target, signal, progress } = context;
-  const { generation, isUnconfirmed, check, forgetFailure: before } = backupRecordOf(store, id);
+  const { generation, isUnconfirmed, check, followsErasure, forgetFailure: before } = backupRecordOf(store, id);
   if (isDamaged(check) || check?.restoreTest?.failure || pattern === undefined) return;
   // A clone does not know which snapshots of stored images the original needs.
   if (id === stateId && isUnconfirmed) return;
@@ -97,11 +97,16 @@ export async function forgetExpired({ id, pattern, keepMs }: BackupPlan, context
       ...[...store.table("image").all()].map(({ backupSnapshot }) => backupSnapshot),
       ...allPoints(store).map(({ snapshot }) => snapshot),
     ]);
+    // The state's repository comes before that of its images.
+    let oldestStateMs: number | undefined;
     for (const repository of await repositoriesOf(id, context)) {
       const snapshots = await target.restic.snapshots(repository, signal);
       const heldMs = keepMsOf(backupRecordOf(store, id), clock.now());
       const retention = { generation, keepMs: Math.max(keepMs, heldMs), periodMs: periodMs(pattern, clock.now()) };
-      const expired = expiredSnapshots(snapshots, retention).filter((each) => !needed.has(each));
+      const old = new Set([...expiredSnapshots(snapshots, retention), ...replacedBefore(snapshots, oldestStateMs)]);
+      const expired = [...old].filter((each) => !needed.has(each));
+      if (followsErasure)
+        oldestStateMs = Math.min(...snapshots.flatMap((each) => (old.has(each.id) ? [] : each.timeMs)));
       if (expired.length === 0) continue;
       await target.requireClaim(signal);
       await target.restic.forget(repository, expired, signal);
@@ -119,8 +124,8 @@ export async function repositoriesOf(
   id: string,
   { store, target, signal }: RunContext,
 ): Promise<readonly Repository[]> {
-  const hasImages =
-    id === stateId && store.table("image").size > 0 && (await imageSnapshots(target, signal)) !== undefined;
+  const hasHadImages = store.table("image").size > 0 || backupRecordOf(store, id).followsErasure === true;
+  const hasImages = id === stateId && hasHadImages && (await imageSnapshots(target, signal)) !== undefined;
   return [target.repositoryOf(id), ...(hasImages ? [target.images] : [])];
 }
 

@@ -78,8 +78,11 @@ export interface Restic {
   readFile(repository: Repository, snapshotId: string, path: string, signal: AbortSignal): AsyncIterable<Uint8Array>;
   /** Fails while a snapshot is being saved. */
   forget(repository: Repository, snapshotIds: readonly string[], signal: AbortSignal): Promise<void>;
-  /** Frees the space of forgotten snapshots and of drafts. No snapshot can be saved meanwhile. */
-  prune(repository: Repository, signal: AbortSignal): Promise<void>;
+  /**
+   * Frees the space of forgotten snapshots and of drafts. No snapshot can be saved meanwhile. Unless it
+   * `isExact`, up to 5% of the repository stays unused, which saves downloads.
+   */
+  prune(repository: Repository, signal: AbortSignal, isExact?: boolean): Promise<void>;
   /** The repositories that this host may have locked before its last boot, until those locks are gone or stale. */
   interruptedRepositories(): Promise<readonly string[]>;
   /** Removes those locks, and never that of a process that may be alive. Throws if one remains. */

@@ -14,6 +14,7 @@ type ToLeader = NonNullable<AgentMessage["message"]>;
 export const nodeRequests = {
   copyUsage: { answer: "usageCopied" },
   countTraffic: { answer: "traffic" },
+  eraseStack: { answer: "stackErased", feature: "erasesStacks" },
   findImage: { answer: "imageFound" },
   listContainers: { answer: "containers", feature: "listsContainers" },
   listCopies: { answer: "copies" },

@@ -25,6 +25,8 @@ export interface PastRange {
 
 /** The usage history of the manager on a worker's host. */
 export interface LocalUsageCopy {
+  /** Deletes the usage of these services. `key` is the same on all managers. False: it failed. */
+  erase(services: readonly string[], key: string): Promise<boolean>;
   /** Never rejects. */
   answer(request: Omit<UsageCopyRequest, "number">): Promise<Omit<UsageCopyAnswer, "number">>;
   /** Takes each measurement of the disk with Skep's directory. Never rejects. */

@@ -189,3 +189,9 @@ export function hasOneSlot({ mode }: ServiceSpec): boolean {
   if (mode.$case === "replicated") return mode.value.replicas <= 1;
   return mode.$case === "replicatedJob" && mode.value.totalCompletions <= 1;
 }
+
+/** The first of the mounts' sources that keeps this data from being deleted: it names it, or lies inside its directory. */
+export function sparingSource(sources: Iterable<string>, id: string): string | undefined {
+  const needs = (source: string) => namesVolume(source, id) || (id.startsWith("/") && isWithin(source, id));
+  return Iterator.from(sources).find(needs);
+}

@@ -272,9 +272,10 @@ export class HostRestic implements Restic {
     if (snapshotIds.some((id) => left.includes(id))) throw new ResticFailure("undeleted", repository);
   }
 
-  async prune(repository: Repository, signal: AbortSignal): Promise<void> {
+  async prune(repository: Repository, signal: AbortSignal, isExact = false): Promise<void> {
     await this.#forget(repository, parseDrafts(await this.#list(repository, signal)).ids, signal);
-    await this.#unlocked({ repository, args: ["prune", "--quiet"], signal }, (it) => this.#text(it));
+    const args = ["prune", "--quiet", ...(isExact ? ["--max-unused=0"] : [])];
+    await this.#unlocked({ repository, args, signal }, (it) => this.#text(it));
   }
 
   /** With its lock, a long check would keep every backup out. */

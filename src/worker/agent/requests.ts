@@ -11,6 +11,7 @@ import {
   type RequestOf,
 } from "../../model/index.ts";
 import { listDiskUsers } from "../disk-users.ts";
+import { type EraseModules, eraseStack } from "../erasure/node.ts";
 import { findImage } from "../images/find.ts";
 import type { RetainedLogs } from "../logs/index.ts";
 import { AccessLog } from "../sites/access-log.ts";
@@ -35,6 +36,7 @@ type Modules = Parameters<typeof listCopies>[1] &
   Parameters<typeof pruneVolumes>[1] &
   Parameters<typeof findImage>[1] &
   Parameters<typeof listDiskUsers>[1] &
+  EraseModules &
   CountModules &
   TaskRequestModules &
   Pick<SitesModules, "proxy"> & {
@@ -63,6 +65,7 @@ export function requestHandlers(
       number: request.number,
     })),
     countTraffic: once(countTraffic),
+    eraseStack: once(eraseStack),
     findImage: once(findImage),
     listContainers: once(listContainers),
     listCopies: once(listCopies),

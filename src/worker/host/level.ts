@@ -111,9 +111,11 @@ export class LevelState implements LocalState {
       ...assignments.filter(hasLogin).map((assignment) => ({ kind: "assignment", assignment }) as const),
       ...incomplete.map(({ assignment }) => ({ kind: "forget", taskId: assignment.id }) as const),
     ]);
+    await this.compact("assignment/", "assignment/~");
+  }
+
+  async compact(first = "a", last = "~"): Promise<void> {
     // LevelDB rewrites a file of its deepest level only if newer keys overlap the file.
-    const first = "assignment/";
-    const last = "assignment/~";
     await this.#db.batch([first, last].map((key) => ({ type: "del", key })));
     await (this.#db as unknown as Compactable).compactRange(first, last);
   }

@@ -79,6 +79,15 @@ export class ImageCollector {
     void this.#ledger.save();
   }
 
+  /** The images that Skep has pulled for this stack alone, or under one of these names. */
+  async pulledFor(stack: string, names: readonly string[], signal: AbortSignal): Promise<readonly StoredImage[]> {
+    await this.#loaded;
+    const isNamed = imageMatcher(new Set(names.map(imageKey)));
+    const all = await this.#ledger.reconcile(() => this.#modules.images.list(signal));
+    await this.#ledger.save();
+    return this.#ledger.own(all).filter((each) => this.#ledger.isOnlyOf(each.id, stack) || keysOf(each).some(isNamed));
+  }
+
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#modules;
     await this.#loaded;
@@ -111,7 +120,7 @@ export class ImageCollector {
       }
       if (!answer.mayGo.get(image.id)) continue;
       if (!(await this.#isAbove("removeDownTo"))) break;
-      await this.#removeUnlessWanted(image, signal);
+      await this.removeUnlessWanted(image, signal);
     }
     if (!(await this.#isAbove("removeAbove"))) this.#restUntilMs = Number.NEGATIVE_INFINITY;
   }
@@ -132,7 +141,7 @@ export class ImageCollector {
   }
 
   /** Nothing waits between the check and the start of the removal. So a task either keeps the image or pulls it again. */
-  async #removeUnlessWanted(image: StoredImage, signal: AbortSignal): Promise<void> {
+  async removeUnlessWanted(image: StoredImage, signal: AbortSignal): Promise<void> {
     if (keysOf(image).some(this.#isWanted())) return;
     const removal = this.#remove(image, signal);
     this.#removal = Promise.allSettled([removal]);
@@ -176,6 +185,6 @@ export class ImageCollector {
   }
 }
 
-function keysOf({ id, names }: StoredImage): readonly string[] {
+export function keysOf({ id, names }: StoredImage): readonly string[] {
   return [...new Set([id, ...names.map(imageKey)])];
 }

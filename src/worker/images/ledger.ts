@@ -18,6 +18,8 @@ interface Entry {
   readonly names: readonly string[];
   /** The tags that Skep has set, as `imageKey` writes them. */
   readonly tags?: readonly string[];
+  /** The stacks whose tasks have used the image. "" stands for the services without a stack. */
+  readonly stacks?: readonly string[];
   /** Wall time. It only orders the images. */
   usedMs: number;
 }
@@ -62,6 +64,19 @@ export class ImageLedger {
     const names = [...new Set([...(known?.names ?? []), name])].slice(0, namesMax);
     this.#entries.set(id, { ...known, id, names, usedMs: nowMs });
     this.#isSaved = false;
+  }
+
+  noteStack(name: string, stack: string): void {
+    const key = imageKey(name);
+    for (const { stacks = [], ...entry } of this.#entries.values()) {
+      const isNew = stacks.length < namesMax && !stacks.includes(stack);
+      if (isNew && entry.names.map(imageKey).includes(key)) this.#replace({ ...entry, stacks: [...stacks, stack] });
+    }
+  }
+
+  isOnlyOf(id: string, stack: string): boolean {
+    const { stacks = [] } = this.#entries.get(id) ?? {};
+    return stacks.length === 1 && stacks[0] === stack;
   }
 
   /** The images that Skep has given this tag. There are two only while it moves. */
@@ -141,5 +156,5 @@ export function repositoryOf(name: string): string {
 function isEntry(value: unknown): value is Entry {
   if (!isRecord(value) || typeof value["id"] !== "string" || typeof value["usedMs"] !== "number") return false;
   const isTexts = (list: unknown) => Array.isArray(list) && list.every((name) => typeof name === "string");
-  return isTexts(value["names"]) && isTexts(value["tags"] ?? []);
+  return isTexts(value["names"]) && isTexts(value["tags"] ?? []) && isTexts(value["stacks"] ?? []);
 }

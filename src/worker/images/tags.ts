@@ -12,7 +12,7 @@ import { type Clock, familiarImage, isStoredImage, type Log, messageOf, parseIma
 import type { ImageStore } from "../../engine/index.ts";
 import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.ts";
 import { MountType } from "../../gen/skep/v1/specs.ts";
-import { defaultsLabel, imageKey } from "../../model/index.ts";
+import { defaultsLabel, imageKey, stackIn } from "../../model/index.ts";
 import type { ImageLedger, LedgerFiles } from "./ledger.ts";
 import { SeenTags } from "./seen-tags.ts";
 
@@ -51,6 +51,8 @@ export class ImageTags {
 
   /** Call it once the task's container exists. Never rejects, because the task needs no tag. */
   async noteContainer(task: TaggedTask, signal: AbortSignal, isNew = true): Promise<void> {
+    await this.#loaded;
+    this.#ledger.noteStack(task.spec?.container?.image ?? "", stackIn(task.serviceLabels) ?? "");
     await this.#tag(task, signal);
     await this.noteSeen(task, signal, isNew);
   }

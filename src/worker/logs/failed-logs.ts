@@ -45,6 +45,15 @@ export class FailedLogs {
     this.#added.notify();
   }
 
+  /** Deletes the lines of these services, and then their files. */
+  async erase(serviceIds: ReadonlySet<string>): Promise<void> {
+    const names = await this.#list();
+    for (const { taskId, serviceId } of this.#entries.values())
+      if (serviceIds.has(serviceId)) this.#entries.delete(taskId);
+    for (const name of names)
+      if (serviceIds.has(name.split(".")[1] ?? "")) await this.#directory.disk.remove(this.#pathOf(name));
+  }
+
   /** Returns the kept lines of a service or a task in the order of time. A damaged file costs only its own lines. */
   async read(subscription: LogSubscription): Promise<readonly LogItem[]> {
     if (!this.#isLoaded) await this.#list();

@@ -24,6 +24,8 @@ export interface FetchOptions {
 
 /** The bind mounts that hold both project files and what tasks write. */
 export interface SyncedDirectories {
+  /** Absent: the host has no files. */
+  readonly made?: MadePaths;
   /** Resolves with the conflicts: paths that changed in the project, but keep a change made on the node. */
   sync(request: SyncRequest): Promise<readonly string[]>;
   /** Creates a directory unless the path exists. With `claims`, the owner also gets a directory that is unclaimed. */
@@ -38,6 +40,20 @@ export interface SyncedDirectories {
   shortenState?(list: string): string;
   /** Applies it to `staging`, which is about to be renamed to `path`. */
   importState?(path: string, staging: string, list: string): Promise<void>;
+}
+
+/** The directories and files that Skep has made on this host. */
+export interface MadePaths {
+  /** Records a directory that a move or a restore has just put in place. */
+  noteInstalled(path: string): Promise<void>;
+  /** The paths that were created or synced for these services. */
+  pathsOf(services: ReadonlySet<string>): Promise<readonly string[]>;
+  /** The set-aside and staging copies beside a path. */
+  copiesOf(path: string): Promise<readonly string[]>;
+  /** Why the path must stay, or "" if it may be deleted. Undefined: it does not exist. */
+  obstacleOf(path: string): Promise<string | undefined>;
+  /** Deletes the path, and then all that the node remembers of it. */
+  erase(path: string, signal: AbortSignal): Promise<void>;
 }
 
 export interface SyncRequest {

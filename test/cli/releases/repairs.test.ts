@@ -149,6 +149,7 @@ const withoutRow: Readonly<Record<string, string>> = {
     "backup update, node add, node demote, node promote, node rm, swarm ca, swarm init, swarm join, swarm join-token, " +
     "swarm leave, swarm unlock, swarm unlock-key, swarm upgrade, system end-drill, system restore, site retry, " +
     "move back, move check, move copy, move finish, move reopen, move start",
+  "deletes the stack with its credentials and all that could hold a deploy": "stack erase",
   "removes only what no service uses": "image prune, network prune, network rm, volume prune, volume rm",
   "changes data or images, which no deploy restores":
     "exec, cp, service run, compose build, compose pull, compose push, image push, volume dismiss, volume forget, volume restore",

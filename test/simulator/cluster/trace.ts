@@ -104,6 +104,8 @@ function agentText(message: AgentMessageBody): string | undefined {
       return `signalled, with ${message.value.errors.length} errors`;
     case "usageCopied":
       return undefined;
+    case "stackErased":
+      return `${message.value.data.length} volumes and directories of an erased stack`;
     case "containers":
       return `containers of ${message.value.serviceIds.length} services`;
     case "diskUsers":
@@ -169,6 +171,8 @@ function managerText(message: ManagerMessageBody): string | undefined {
       return `${message.value.action} ${message.value.taskIds.length} tasks`;
     case "copyUsage":
       return undefined;
+    case "eraseStack":
+      return `erase ${message.value.stack}`;
     case "listContainers":
       return `list the containers of ${message.value.stack}`;
     case "listDiskUsers":

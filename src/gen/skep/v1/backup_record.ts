@@ -77,7 +77,15 @@ export interface BackupRecord {
     | RestoredSnapshot
     | undefined;
   /** For the state: the request that followed the last revocation, until a run has saved it. */
-  readonly revocationRequest?: number | undefined;
+  readonly revocationRequest?:
+    | number
+    | undefined;
+  /** The stack of the last service that wrote the volume, also as an external volume. Empty: that service had none. */
+  readonly stack?:
+    | string
+    | undefined;
+  /** For the state: a stack has been erased, so the snapshots of stored images expire with the states that name them. */
+  readonly followsErasure?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -275,6 +283,8 @@ function createBaseBackupRecord(): BackupRecord {
     restored: undefined,
     restoredSnapshot: undefined,
     revocationRequest: undefined,
+    stack: undefined,
+    followsErasure: undefined,
   };
 }
 
@@ -357,6 +367,12 @@ export const BackupRecord = {
     }
     if (message.revocationRequest !== undefined) {
       writer.uint32(240).uint64(message.revocationRequest);
+    }
+    if (message.stack !== undefined) {
+      writer.uint32(11866).string(message.stack);
+    }
+    if (message.followsErasure !== undefined) {
+      writer.uint32(11872).bool(message.followsErasure);
     }
     writeUnknown(message, writer);
     return writer;
@@ -554,6 +570,20 @@ export const BackupRecord = {
 
           message.revocationRequest = longToNumber(reader.uint64() as Long);
           continue;
+        case 1483:
+          if (tag !== 11866) {
+            break;
+          }
+
+          message.stack = reader.string();
+          continue;
+        case 1484:
+          if (tag !== 11872) {
+            break;
+          }
+
+          message.followsErasure = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -620,6 +650,8 @@ export const BackupRecord = {
       ? RestoredSnapshot.fromPartial(object.restoredSnapshot)
       : undefined;
     message.revocationRequest = object.revocationRequest ?? undefined;
+    message.stack = object.stack ?? undefined;
+    message.followsErasure = object.followsErasure ?? undefined;
     return message;
   },
 };

@@ -9,6 +9,7 @@ import Long from "long";
 import _m0 from "protobufjs/minimal.js";
 import { Duration } from "../../google/protobuf/duration.ts";
 import { CopiesAnswer, CopiesRequest } from "./copies.ts";
+import { EraseAnswer, EraseRequest } from "./erasure.ts";
 import { ExecOffer } from "./exec.ts";
 import { LogSubscriptions } from "./logs.ts";
 import {
@@ -122,6 +123,7 @@ export interface AgentMessage {
     | { readonly $case: "diskUsers"; readonly value: DiskUsersAnswer }
     | { readonly $case: "usageCopied"; readonly value: UsageCopyAnswer }
     | { readonly $case: "containers"; readonly value: ContainersAnswer }
+    | { readonly $case: "stackErased"; readonly value: EraseAnswer }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -417,6 +419,7 @@ export interface ManagerMessage {
     | { readonly $case: "listDiskUsers"; readonly value: DiskUsersRequest }
     | { readonly $case: "copyUsage"; readonly value: UsageCopyRequest }
     | { readonly $case: "listContainers"; readonly value: ContainersRequest }
+    | { readonly $case: "eraseStack"; readonly value: EraseRequest }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -1266,6 +1269,9 @@ export const AgentMessage = {
       case "containers":
         ContainersAnswer.encode(message.message.value, writer.uint32(11362).fork()).ldelim();
         break;
+      case "stackErased":
+        EraseAnswer.encode(message.message.value, writer.uint32(11866).fork()).ldelim();
+        break;
     }
     writeUnknown(message, writer);
     return writer;
@@ -1467,6 +1473,13 @@ export const AgentMessage = {
 
           message.message = { $case: "containers", value: ContainersAnswer.decode(reader, reader.uint32()) };
           continue;
+        case 1483:
+          if (tag !== 11866) {
+            break;
+          }
+
+          message.message = { $case: "stackErased", value: EraseAnswer.decode(reader, reader.uint32()) };
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1588,6 +1601,11 @@ export const AgentMessage = {
       object.message?.$case === "containers" && object.message?.value !== undefined && object.message?.value !== null
     ) {
       message.message = { $case: "containers", value: ContainersAnswer.fromPartial(object.message.value) };
+    }
+    if (
+      object.message?.$case === "stackErased" && object.message?.value !== undefined && object.message?.value !== null
+    ) {
+      message.message = { $case: "stackErased", value: EraseAnswer.fromPartial(object.message.value) };
     }
     return message;
   },
@@ -3761,6 +3779,9 @@ export const ManagerMessage = {
       case "listContainers":
         ContainersRequest.encode(message.message.value, writer.uint32(11362).fork()).ldelim();
         break;
+      case "eraseStack":
+        EraseRequest.encode(message.message.value, writer.uint32(11866).fork()).ldelim();
+        break;
     }
     writeUnknown(message, writer);
     return writer;
@@ -3969,6 +3990,13 @@ export const ManagerMessage = {
 
           message.message = { $case: "listContainers", value: ContainersRequest.decode(reader, reader.uint32()) };
           continue;
+        case 1483:
+          if (tag !== 11866) {
+            break;
+          }
+
+          message.message = { $case: "eraseStack", value: EraseRequest.decode(reader, reader.uint32()) };
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4105,6 +4133,11 @@ export const ManagerMessage = {
       object.message?.value !== null
     ) {
       message.message = { $case: "listContainers", value: ContainersRequest.fromPartial(object.message.value) };
+    }
+    if (
+      object.message?.$case === "eraseStack" && object.message?.value !== undefined && object.message?.value !== null
+    ) {
+      message.message = { $case: "eraseStack", value: EraseRequest.fromPartial(object.message.value) };
     }
     return message;
   },

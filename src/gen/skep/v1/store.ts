@@ -11,6 +11,7 @@ import { Credential } from "./access.ts";
 import { AuditPage } from "./audit.ts";
 import { BackupRecord } from "./backup_record.ts";
 import { AcmeAccount, SiteCertificate } from "./certificates.ts";
+import { Erasure } from "./erasure.ts";
 import { Image } from "./images.ts";
 import { JournalEvent, JournalMark } from "./journal.ts";
 import { Login } from "./login.ts";
@@ -65,6 +66,7 @@ export const Table = {
   JOURNAL_MARK: 1281,
   TOMBSTONE: 1290,
   STANDBY: 1470,
+  ERASURE: 1483,
   IMAGE: 300,
   RELEASE: 520,
   STACK_LOCK: 521,
@@ -106,6 +108,7 @@ export namespace Table {
   export type JOURNAL_MARK = typeof Table.JOURNAL_MARK;
   export type TOMBSTONE = typeof Table.TOMBSTONE;
   export type STANDBY = typeof Table.STANDBY;
+  export type ERASURE = typeof Table.ERASURE;
   export type IMAGE = typeof Table.IMAGE;
   export type RELEASE = typeof Table.RELEASE;
   export type STACK_LOCK = typeof Table.STACK_LOCK;
@@ -168,6 +171,7 @@ export interface Row {
     | { readonly $case: "journalMark"; readonly value: JournalMark }
     | { readonly $case: "tombstone"; readonly value: Tombstone }
     | { readonly $case: "standby"; readonly value: Standby }
+    | { readonly $case: "erasure"; readonly value: Erasure }
     | { readonly $case: "image"; readonly value: Image }
     | { readonly $case: "release"; readonly value: Release }
     | { readonly $case: "stackLock"; readonly value: StackLock }
@@ -487,6 +491,9 @@ export const Row = {
       case "standby":
         Standby.encode(message.row.value, writer.uint32(11762).fork()).ldelim();
         break;
+      case "erasure":
+        Erasure.encode(message.row.value, writer.uint32(11866).fork()).ldelim();
+        break;
       case "image":
         Image.encode(message.row.value, writer.uint32(2402).fork()).ldelim();
         break;
@@ -700,6 +707,13 @@ export const Row = {
 
           message.row = { $case: "standby", value: Standby.decode(reader, reader.uint32()) };
           continue;
+        case 1483:
+          if (tag !== 11866) {
+            break;
+          }
+
+          message.row = { $case: "erasure", value: Erasure.decode(reader, reader.uint32()) };
+          continue;
         case 300:
           if (tag !== 2402) {
             break;
@@ -863,6 +877,9 @@ export const Row = {
     }
     if (object.row?.$case === "standby" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "standby", value: Standby.fromPartial(object.row.value) };
+    }
+    if (object.row?.$case === "erasure" && object.row?.value !== undefined && object.row?.value !== null) {
+      message.row = { $case: "erasure", value: Erasure.fromPartial(object.row.value) };
     }
     if (object.row?.$case === "image" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "image", value: Image.fromPartial(object.row.value) };

@@ -167,7 +167,7 @@ export class PreviewRemoval {
 }
 
 /** A row that also protects the route of another service passes to that service, because no removal opens a route. */
-function forgetProtection(tx: Transaction, stack: string): void {
+export function forgetProtection(tx: Transaction, stack: string): void {
   for (const row of [...tx.table("protection").all()].filter((each) => each.stack === stack)) {
     const successor = [...tx.table("service").all()].find((service) =>
       routesOf(specOf(tx, service)).some((route) => reaches(routeOfKey(row.id), route)),

@@ -22,6 +22,7 @@ import { takenRouteErrors } from "./routes.ts";
 
 /** For each service, network, secret and config that is written. */
 export function checkPreviewObject(view: View, kind: string, name: string, stack: string | undefined): void {
+  refuseErased(view, stack);
   const preview = previewOf(view, stack);
   if (preview?.removal) throw rpcError("FailedPrecondition", `the preview ${stack} is being removed`);
   if (preview && !name.startsWith(`${stack}_`))
@@ -31,9 +32,19 @@ export function checkPreviewObject(view: View, kind: string, name: string, stack
     );
 }
 
+/** An erasure would delete whatever its stack gets. */
+export function refuseErased(view: View, stack = ""): void {
+  if (view.table("erasure").get(stack))
+    throw rpcError(
+      "FailedPrecondition",
+      `stack ${stack} is being erased: 'skep stack erase ${stack}' shows what is left`,
+    );
+}
+
 /** `before`: a spec that the service has had already. */
 export function checkPreviewSpec(view: View, spec: ServiceSpec, before?: ServiceSpec): void {
   const stack = stackOf(spec);
+  refuseErased(view, stack);
   if (stack === undefined || !previewOf(view, stack)) return;
   checkPreviewObject(view, "service", spec.annotations?.name ?? "", stack);
   const routed = withAskedSites(view, spec, undefined);

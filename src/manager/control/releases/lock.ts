@@ -8,6 +8,7 @@ import { previewOf, type Transaction, type View } from "../../../store/index.ts"
 import { deployerOf } from "../access/confinement/guard.ts";
 import { lookAgainAtSites } from "../certificates/look-again.ts";
 import { openPreview, type PreviewRequest } from "../previews/open.ts";
+import { refuseErased } from "../previews/rules.ts";
 import { hasManualSpecs, heldText } from "./hold.ts";
 import { noteRefusal, noteRun, supersededText } from "./order.ts";
 import { confirmRelease } from "./record.ts";
@@ -80,6 +81,7 @@ export const heldError = (text: string) => new SwarmError("FailedPrecondition", 
 
 /** The removal of a preview counts as a lock. A caller waits for it, unless the removal itself waits. */
 export function requireUnlocked(view: View, stack: string): void {
+  refuseErased(view, stack);
   const lock = view.table("stackLock").get(stack);
   const removal = previewOf(view, stack)?.removal;
   if (removal?.obstacle)

@@ -19,7 +19,7 @@ import {
 import type { DiskSpace, UsageBlock, UsageCopyAnswer, UsageSamples } from "../../../gen/skep/v1/dispatcher.ts";
 import { type LocalUsageCopy, type NewRequest, type Shortage, shortageAfter } from "../../../model/index.ts";
 import { fileSlots, minuteRing, monthRing, positionOf, Slots, slotBytesOf } from "./rings.ts";
-import { figuresOf, type Kind, kindOf } from "./series.ts";
+import { erasedKeyPrefix, figuresOf, type Kind, kindOf, seriesName } from "./series.ts";
 
 /** In the data directory. */
 const usageDirectory = "usage";
@@ -34,6 +34,8 @@ export const blocksPerMessage = 4;
 /** A slow disk drops the samples of further requests. */
 const openRequestsMax = 100;
 const closeWaitMs = 1_000;
+/** The leader has sent the last samples of a removed service within this time. */
+const lateSamplesMs = 90_000;
 const hourMs = 3_600_000;
 
 export interface UsageCopyModules {
@@ -51,6 +53,8 @@ export class UsageCopy implements LocalUsageCopy {
   readonly #startedMs: number;
   /** The monotonic time of each file's last sample, least recent first. */
   #files: Map<string, number> | undefined;
+  /** By the name of each series that has just been erased: the series that replaces it. */
+  readonly #erased = new Map<string, { readonly blankName: string; readonly untilMs: number }>();
   #queue: Promise<unknown> = Promise.resolve();
   #openRequests = 0;
   #shortage: Shortage = {};
@@ -83,6 +87,8 @@ export class UsageCopy implements LocalUsageCopy {
   async answer({ tick, samples, series, blocks, digests, wantsNames }: CopyRequest): Promise<CopyAnswer> {
     if (this.#openRequests >= openRequestsMax) return { digests: [], blocks: [], names: [], isIncomplete: true };
     this.#openRequests += 1;
+    for (const [name, { untilMs }] of this.#erased)
+      if (untilMs < this.#modules.clock.monotonic()) this.#erased.delete(name);
     const stored: (boolean | undefined)[] = [];
     for (const each of samples) stored.push(await this.#inTurn((files) => this.#add(each, files)));
     if (samples.length > 0 && stored.every(Boolean)) this.#writing.recovered();
@@ -101,6 +107,27 @@ export class UsageCopy implements LocalUsageCopy {
     };
     file?.release();
     return answer;
+  }
+
+  async erase(services: readonly string[], key: string): Promise<boolean> {
+    const isDone = await this.#inTurn(async (files) => {
+      for (const [at, service] of services.entries()) {
+        for (const kind of ["service", "site"] as const) {
+          const name = seriesName(kind, service);
+          const blankName = seriesName(kind, `${erasedKeyPrefix}${key}-${at}`);
+          this.#erased.set(name, { blankName, untilMs: this.#modules.clock.monotonic() + lateSamplesMs });
+          if (!files.has(name)) continue;
+          // A user may have deleted the file.
+          const stored = await this.#read(name, kind).catch(() => new Slots(name, kind, fileSlots));
+          const { bytes } = stored.blankAs(blankName);
+          if (!files.has(blankName)) await this.#withFile(blankName, true, (file) => file.write(bytes, 0));
+          files.set(blankName, files.get(blankName) ?? -Infinity);
+          await this.#remove(name, files);
+        }
+      }
+      return true;
+    });
+    return isDone ?? false;
   }
 
   async diskMeasured({ freeBytes, totalBytes }: DiskSpace, isBorrowed: boolean, beforeDeletion: () => Promise<void>) {
@@ -144,6 +171,8 @@ export class UsageCopy implements LocalUsageCopy {
   }
 
   async #add({ series, ticks, values }: UsageSamples, files: Map<string, number>): Promise<boolean> {
+    const blankName = this.#erased.get(series)?.blankName;
+    if (blankName) return this.#add({ series: blankName, ticks, values: values.map(() => 0) }, files);
     const kind = kindOf(series);
     if (kind === undefined || !(await this.#makeRoomFor(series, files))) return true;
     const width = figuresOf[kind].length;
@@ -165,7 +194,7 @@ export class UsageCopy implements LocalUsageCopy {
 
   async #merge(name: string, kind: Kind, blocks: readonly UsageBlock[], tick: number, files: Map<string, number>) {
     if (this.#shortage.sinceMs !== undefined || this.#deletedBytes > 0) return false;
-    if (!files.has(name) && files.size >= seriesMax) return true;
+    if (this.#erased.has(name) || (!files.has(name) && files.size >= seriesMax)) return true;
     files.set(name, files.get(name) ?? -Infinity);
     await this.#withFile(name, true, async (file) => {
       const stored = await readSlots(file, name, kind, fileSlots);

@@ -6,7 +6,17 @@ import { Copies, type CopiesModules } from "./copies.ts";
 import { figuresIn, periodsOf, shortened, slotsFor } from "./periods.ts";
 import { type RecorderModules, record } from "./recorder.ts";
 import { keptMs } from "./rings.ts";
-import { diskKey, diskOf, figuresOf, type Kind, kindOf, pulseFigureOf, pulseKey, seriesName } from "./series.ts";
+import {
+  diskKey,
+  diskOf,
+  erasedKeyPrefix,
+  figuresOf,
+  type Kind,
+  kindOf,
+  pulseFigureOf,
+  pulseKey,
+  seriesName,
+} from "./series.ts";
 
 /** A node whose data moves between directories can have had many. */
 const disksMax = 20;
@@ -42,7 +52,8 @@ export class PastUsageReader {
   async keys(kind: Kind): Promise<readonly string[]> {
     const names = await this.copies.names();
     const prefix = seriesName(kind, "");
-    return names.flatMap((name) => (name.startsWith(prefix) && name !== pulse ? name.slice(prefix.length) : []));
+    const keys = names.flatMap((name) => (name.startsWith(prefix) && name !== pulse ? name.slice(prefix.length) : []));
+    return keys.filter((key) => !key.startsWith(erasedKeyPrefix));
   }
 
   /**

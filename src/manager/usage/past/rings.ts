@@ -112,6 +112,18 @@ export class Slots {
     this.#words[first + this.#width - 1] = this.#checksum(at);
   }
 
+  /** The same ticks for another series, with figures of 0. */
+  blankAs(name: string): Slots {
+    const count = this.#words.length / this.#width;
+    const blank = new Slots(name, this.#kind, count);
+    for (let at = 0; at < count; at++) {
+      if (this.ticksAt(at, 0, Infinity) === 0) continue;
+      blank.#words.set([this.#word(at, 0), this.#word(at, 1)], at * this.#width);
+      blank.#words[(at + 1) * this.#width - 1] = blank.#checksum(at);
+    }
+    return blank;
+  }
+
   /** The slots of a ring that have been written. */
   usedIn({ first, slots }: Ring): number {
     return Array.from({ length: slots }, (_, at) => this.#word(first + at, 1)).filter(Boolean).length;

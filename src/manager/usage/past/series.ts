@@ -49,3 +49,6 @@ export function diskOf(name: string): Pick<DiskUsage, "Use" | "Path"> {
 }
 
 export const diskUseOf = (use = ""): DiskUsage["Use"] => (use === "skep" || use === "data" ? use : "engine");
+
+/** The series of an erased service keeps only its ticks, which the pulse has counted. No service has such a key. */
+export const erasedKeyPrefix = "-";

@@ -40,6 +40,8 @@ export class RetainedFiles {
   readonly #clock: Clock;
   readonly #modules: RetainedFilesModules;
   readonly #ages: Ages;
+  /** The IDs of the services of the last erasure. The copy of a log may outlast its task. */
+  #erased: ReadonlySet<string> = new Set();
   #setting: Setting | undefined;
   /** Since when nothing is missing without a gap. Undefined while retention is off. */
   #beganMs: number | undefined;
@@ -99,10 +101,17 @@ export class RetainedFiles {
     await this.#inTurn(() => this.#sweep());
   }
 
+  /** Deletes the files and gaps of these services. */
+  async erase(serviceIds: ReadonlySet<string>): Promise<void> {
+    this.#erased = serviceIds;
+    await this.replace(({ serviceId }) => serviceIds.has(serviceId));
+    await this.sweep();
+  }
+
   /** Stores lines as one block. `atMs` is the time of a block without lines. */
   append(origin: Origin, lines: readonly LogLine[], atMs = 0): Promise<void> {
     return this.#inTurn(async () => {
-      if (!this.isOn) return;
+      if (!this.isOn || this.#erased.has(origin.serviceId)) return;
       if (!this.hasSpace) throw new SwarmError("ResourceExhausted", "the disk is full");
       const block = encodeBlock(lines);
       const times = lines.map(({ timestamp }) => timestamp).sort();

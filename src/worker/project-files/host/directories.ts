@@ -26,6 +26,7 @@ import { CreatedDirectories, createdMode } from "./created.ts";
 import { directoryContent, type Entries, isFileContent } from "./entries.ts";
 import { FirstSync } from "./first-sync.ts";
 import { distinct, type History, recognize, superseded } from "./history.ts";
+import { HostMadePaths } from "./made.ts";
 import { holdInode, releaseInodes, restoreInode } from "./mounted-file.ts";
 import { shortenNames } from "./name-list.ts";
 import { settleNestedOwners } from "./nested-owners.ts";
@@ -40,6 +41,7 @@ import { Tree, visitByDirectory } from "./tree.ts";
 const root: User = { uid: 0, gid: 0, service: "", role: "root writer" };
 
 export class HostSyncedDirectories implements SyncedDirectories {
+  readonly made: HostMadePaths;
   readonly #records: PathRecords<SyncRecord>;
   readonly #created: CreatedDirectories;
   readonly #carried: CarriedStates;
@@ -53,6 +55,7 @@ export class HostSyncedDirectories implements SyncedDirectories {
     this.#carried = new CarriedStates(join(recordsDirectory, "deleted"), log);
     this.#replaced = new ReplacedFiles(join(dirname(recordsDirectory), "replaced-files"), log);
     this.#first = new FirstSync(this.#records, dirname(recordsDirectory));
+    this.made = new HostMadePaths(recordsDirectory, this.#replaced);
     this.#log = log;
   }
 
@@ -126,6 +129,7 @@ export class HostSyncedDirectories implements SyncedDirectories {
       this.#created.prune(),
       this.#carried.prune(),
       this.#replaced.prune(),
+      this.made.prune(),
     ]).catch((error: unknown) => this.#log.debug("pruning sync records failed", { error }));
   }
 

@@ -51,6 +51,12 @@ export class ReplacedFiles {
     await this.prune();
   }
 
+  /** Deletes the files that were kept at and below a path. */
+  async erase(path: string): Promise<void> {
+    for (const time of (await readdir(this.#directory).catch(ignoring("ENOENT"))) ?? [])
+      await rm(join(this.#directory, time, path), { recursive: true, force: true });
+  }
+
   async prune(): Promise<void> {
     const oldest = new Date(Date.now() - replacedKeptDays * 86_400_000).toISOString().replace(/[-:]/g, "");
     for (const name of (await readdir(this.#directory).catch(ignoring("ENOENT"))) ?? [])

@@ -64,6 +64,8 @@ export interface Pools {
   discardAllBut(isKept: (moveId: string) => boolean): Promise<void>;
   /** Lets the engine remove a volume, which it refuses for a symlink. The files go only if the volume does. */
   whileRemovable<T>(id: string, remove: () => Promise<T>): Promise<T>;
+  /** Deletes the files and the symlink of a member, or forgets a former one. Throws if an unused pool stays. */
+  erase(id: string): Promise<void>;
 
   /** Flushes the pool, and returns whether it differs from a restore point, by default the newest. */
   hasChanged(pool: string, pointId?: string): Promise<boolean>;

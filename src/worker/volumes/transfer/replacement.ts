@@ -21,7 +21,7 @@ export class ReplacementSteps {
   }
 
   async install(step: Step): Promise<StepResult> {
-    const { engine, files, log } = this.#modules;
+    const { engine, files, syncedDirectories, log } = this.#modules;
     const { order, signal } = step;
     const name = order.volume;
     const { [syncStateLabel]: syncState, ...labels } = order.labels;
@@ -49,6 +49,7 @@ export class ReplacementSteps {
     log.info("volume installed", { name, ...(aside && { olderCopy: aside.name }) });
     // The data is in place, so the step must not fail any more. A sweep removes the empty rest.
     await this.#volumes.removeStaging(staging, signal).catch(() => undefined);
+    if (isDirectoryPath(name)) await syncedDirectories?.made?.noteInstalled(target.mountpoint).catch(() => undefined);
     return { aside: aside?.name ?? "" };
   }
 

@@ -196,6 +196,17 @@ const owners: Readonly<
     },
   },
   revocation: { creates: ["control"], deletes: ["control"], fields: { digests: ["control"] } },
+  erasure: {
+    creates: ["control"],
+    deletes: ["control"],
+    fields: {
+      parts: ["control"],
+      nodeIds: ["control"],
+      hasErasedBackups: ["control"],
+      isWaiting: ["control"],
+      errors: ["control"],
+    },
+  },
   tombstone: { creates: ["control"], deletes: ["control"], fields: {} },
   standby: {
     creates: ["mover", "control"],
@@ -275,7 +286,7 @@ const owners: Readonly<
   },
   certificate: {
     creates: ["certificates", "control"],
-    deletes: ["certificates"],
+    deletes: ["certificates", "control"],
     fields: {
       issued: ["certificates", "control"],
       order: ["certificates"],
@@ -352,6 +363,8 @@ const owners: Readonly<
       wantsCheck: ["backups"],
       labels: ["backups"],
       forgetFailure: ["backups"],
+      stack: ["backups"],
+      followsErasure: ["backups"],
     },
   },
   journal: { creates: ["control"], deletes: ["control"], fields: { value: ["control"] } },
@@ -363,7 +376,7 @@ const owners: Readonly<
   },
   journalEvent: {
     creates: ["journal"],
-    deletes: ["journal"],
+    deletes: ["journal", "control"],
     fields: { firstMs: ["journal"], lastMs: ["journal"], count: ["journal"] },
   },
   // Whoever deletes a task notes its node, and control deletes the note with the service's tombstone.

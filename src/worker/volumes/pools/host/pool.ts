@@ -125,8 +125,8 @@ export class Pool {
     await this.removeIfUnused();
   }
 
-  /** Never rejects. */
-  async removeIfUnused(): Promise<void> {
+  /** Never rejects. Resolves with the reason of a failure. */
+  removeIfUnused(): Promise<string | void> {
     const remove = async (): Promise<void> => {
       if (this.#manifest === undefined || this.members.length + this.former.length > 0) return;
       if (existsSync(join(this.#directory, "pool.img"))) await this.#open();
@@ -141,9 +141,10 @@ export class Pool {
       await rmdir(this.#directory);
       this.#log.info("pool removed", { pool: this.name });
     };
-    await this.#changes.run(0, remove, never).catch((error: unknown) => {
+    return this.#changes.run(0, remove, never).catch((error: unknown) => {
       // @log The pool has no members, but still takes disk space. Skep tries again when the daemon restarts.
       this.#log.warn("removing a pool failed", { pool: this.name, error: messageOf(error) });
+      return messageOf(error);
     });
   }
 

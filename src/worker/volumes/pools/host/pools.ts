@@ -338,6 +338,23 @@ export class HostPools implements Pools {
     });
   }
 
+  async erase(id: string): Promise<void> {
+    await this.#locked(id, async () => {
+      this.#transfers.delete(id);
+      await this.#settle(id);
+      const { pool, member } = this.#find(id) ?? {};
+      if (!pool || !member) return;
+      await rm(member.path, { force: true });
+      await pool.put({ ...member, phase: "copying" });
+      await this.#settle(id);
+    });
+    for (const pool of this.#pools.values()) {
+      if (pool.former.some((each) => each.id === id)) await pool.forgetFormer((each) => each.id === id);
+      const error = await pool.removeIfUnused();
+      if (error) throw new SwarmError("FailedPrecondition", `the pool ${pool.name} was not removed: ${error}`);
+    }
+  }
+
   async hasChanged(name: string, pointId?: string): Promise<boolean> {
     return (await this.#mounted(name)).hasChanged(pointId);
   }

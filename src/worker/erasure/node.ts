@@ -1,0 +1,118 @@
+// Lists or deletes what this node has of a stack, for `skep stack erase`. Each request finds what is left on the disk.
+
+import { engineNameOf, messageOf, storedRepository } from "../../base/index.ts";
+import { EraseAnswer, type EraseRequest } from "../../gen/skep/v1/erasure.ts";
+import { imageKey, imageMatcher, sparingSource, stackIn, stackLabel } from "../../model/index.ts";
+import { taskLabel } from "../container/names.ts";
+import type { RemovalModules } from "../engine-modules.ts";
+import { type ImageCollector, keysOf } from "../images/collector.ts";
+import { repositoryOf } from "../images/ledger.ts";
+import type { FailedLogs, RetainedLogs } from "../logs/index.ts";
+import type { Tasks } from "../tasks/tasks.ts";
+import type { WorkerModules } from "../worker-modules.ts";
+import { findPaths, findVolumes } from "./data.ts";
+
+export type EraseModules = RemovalModules &
+  Pick<WorkerModules, "state" | "files" | "pools" | "syncedDirectories" | "volumeFiles" | "usageCopy"> & {
+    readonly tasks: Pick<Tasks, "assignments" | "flushed">;
+    readonly imageCollector: ImageCollector | undefined;
+    readonly failedLogs: FailedLogs | undefined;
+    readonly retainedLogs?: RetainedLogs | undefined;
+  };
+
+type Deletion = () => Promise<unknown> | undefined;
+
+/** The deletions are in their order, by the name that the user sees. */
+export interface Findings {
+  readonly data: Map<string, Deletion>;
+  readonly images: Map<string, Deletion>;
+  /** Records and logs, which are not listed. */
+  readonly traces: Deletion[];
+  readonly kept: Record<string, string>;
+  readonly foreignVolumes: string[];
+}
+
+/** Never rejects: a failure is part of the answer. */
+export async function eraseStack(
+  request: EraseRequest,
+  modules: EraseModules,
+  signal: AbortSignal,
+): Promise<EraseAnswer> {
+  const found: Findings = { data: new Map(), images: new Map(), traces: [], kept: {}, foreignVolumes: [] };
+  const errors: string[] = [];
+  const noteError = (error: unknown): void => void errors.push(messageOf(error));
+  const deletes = request.erasureKey !== "";
+  try {
+    if (deletes) await requireNoTasks(request.stack, modules, signal);
+    for (const find of [findVolumes, findPaths, findImages, findTraces]) await find(request, found, modules, signal);
+    notePools(found, modules);
+    for (const erase of deletes ? [...found.data.values(), ...found.images.values(), ...found.traces] : [])
+      await erase()?.catch(noteError);
+  } catch (error) {
+    noteError(error);
+  }
+  const names = { data: [...found.data.keys()], images: [...found.images.keys()] };
+  return EraseAnswer.fromPartial({ ...found, ...names, number: request.number, errors });
+}
+
+/** The removal of a task's container still sets volumes aside and copies logs. */
+async function requireNoTasks(stack: string, { tasks, engine }: EraseModules, signal: AbortSignal): Promise<void> {
+  const hasTasks = tasks.assignments.some(({ serviceLabels }) => stackIn(serviceLabels) === stack);
+  if (hasTasks || (await engine.list({ [stackLabel]: stack, [taskLabel]: "" }, signal)).length > 0)
+    throw new Error("it is still removing the stack's containers");
+}
+
+/** A snapshot has all members of its pool, and Btrfs does not overwrite what it frees. */
+function notePools({ data, kept }: Findings, { pools }: EraseModules): void {
+  for (const [pool, members] of Map.groupBy(pools?.members ?? [], (each) => each.pool)) {
+    const staying = members.find(({ id }) => !data.has(id));
+    if (staying && members.some(({ id }) => data.has(id)))
+      kept[`restore points and free space of pool ${pool}`] = `the pool also has ${staying.id}`;
+  }
+}
+
+async function findImages(request: EraseRequest, found: Findings, modules: EraseModules, signal: AbortSignal) {
+  const { stack, parts, sparedImages } = request;
+  const { imageCollector, engine } = modules;
+  const store = engine.imageStore;
+  if (store === undefined) return;
+  // A build has the first form of the name, and a pull from the managers the second.
+  const namespace = storedRepository(stack, "x").slice(0, -1);
+  const pulledNamespace = engineNameOf(`${namespace}x@sha256:${"0".repeat(64)}`).replace(/x:0+$/, "");
+  const names = (await store.list(signal)).flatMap((image) => image.names);
+  const byRepository = Map.groupBy(names, (name) => repositoryOf(name).replace(pulledNamespace, namespace));
+  for (const [repository, own] of byRepository) {
+    if (!repository.startsWith(namespace) || sparedImages.includes(repository)) continue;
+    found.images.set(repository, async () => {
+      for (const name of own) await store.remove(name, signal);
+    });
+  }
+  const isSpared = imageMatcher(new Set(sparedImages.map(imageKey)));
+  for (const image of (await imageCollector?.pulledFor(stack, parts?.images ?? [], signal)) ?? []) {
+    const [name = image.id] = image.names;
+    if (!keysOf(image).some(isSpared) && !name.startsWith(pulledNamespace))
+      found.images.set(name, () => imageCollector?.removeUnlessWanted(image, signal));
+  }
+}
+
+function findTraces(
+  { parts, sparedData, erasureKey }: EraseRequest,
+  found: Findings,
+  modules: EraseModules,
+): Promise<void> {
+  const { tasks, state, pools, failedLogs, retainedLogs, volumeFiles, usageCopy } = modules;
+  const serviceIds = new Set(parts?.serviceIds);
+  const isOwn = (id: string) => !sparingSource(sparedData, id) && !found.foreignVolumes.includes(id) && !found.kept[id];
+  const ids = [...(parts?.data.filter(isOwn) ?? []), ...found.data.keys()];
+  found.traces.push(
+    ...ids.flatMap((id) => [() => pools?.erase(id), () => volumeFiles?.increments?.forget(id)]),
+    () => failedLogs?.erase(serviceIds),
+    () => retainedLogs?.files.erase(serviceIds),
+    () => tasks.flushed().then(() => state.compact?.()),
+    async () => {
+      if ((await usageCopy?.()?.erase(parts?.serviceNames ?? [], erasureKey)) === false)
+        throw new Error("its usage history is not writable");
+    },
+  );
+  return Promise.resolve();
+}
