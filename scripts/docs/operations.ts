@@ -316,6 +316,15 @@ export interface Operations {
 
   /** Shows the current resource usage of all tasks, or of the tasks of one service or node. */
   "GET /usage": { query: OnNode & { service?: string }; answer: api.Usage };
+  /** Shows the totals of all stacks in a calendar month, or those of some stacks with their days. */
+  "GET /usage/months": {
+    query: {
+      /** `YYYY-MM`, `last`, or by default `this`. */
+      month?: string;
+      stack?: readonly string[];
+    };
+    answer: api.MonthlyUsage;
+  };
   /** Lists the services, sites or nodes that have a usage history, also removed ones, and the gaps of a period. */
   "GET /usage/history": {
     query: Pick<PastQuery, "since" | "until"> & {

@@ -12,6 +12,7 @@ import {
   type FoundFile,
   type KeptGeneration,
   type LostVolume,
+  type MonthlyUsage,
   type OverviewChange,
   type PastNodeUsage,
   type PastRequests,
@@ -281,6 +282,10 @@ export interface LeaderParts {
   readonly usage: UsageSource;
   /** Undefined: this manager has no disk for it. */
   readonly pastUsage: PastUsageSource | undefined;
+  /** The same. */
+  readonly monthlyUsage:
+    | { read(query: { month: string; stacks: readonly string[]; isVisible?: (stack: string) => boolean }): Promise<MonthlyUsage> }
+    | undefined;
 }
 
 interface KeptBackups {

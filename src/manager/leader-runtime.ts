@@ -14,6 +14,7 @@ import {
   DataRollbacks,
   ImageRestorer,
   KeptBackups,
+  measureBackups,
   PoolPointTaker,
   StackBackups,
 } from "./backups/index.ts";
@@ -54,7 +55,7 @@ import { SafeguardLoop } from "./safeguards/index.ts";
 import { ServiceMetrics } from "./service-metrics.ts";
 import { AccessLogs, offerSiteMetrics } from "./sites/index.ts";
 import { trafficLoops } from "./traffic/index.ts";
-import { type PastUsageReader, pastUsageOf, swarmTimeOf, UsageCollector, type UsageCopy } from "./usage/index.ts";
+import { MonthlyTotals, type PastUsageReader, pastUsageOf, swarmTimeOf, UsageCollector, type UsageCopy } from "./usage/index.ts";
 import { Mover } from "./volumes/mover/index.ts";
 import { PoolLoop } from "./volumes/pools/index.ts";
 import { Archives, Copier, TransferJobs } from "./volumes/transfer/index.ts";
@@ -113,6 +114,7 @@ export class LeaderRuntime {
   readonly usage: UsageCollector;
   /** Undefined: this manager has no disk for it. */
   readonly pastUsage: PastUsageReader | undefined;
+  readonly monthlyUsage: MonthlyTotals | undefined;
   readonly #scope: Scope;
   readonly #parts: Readonly<Record<string, { run(signal: AbortSignal): Promise<void> }>>;
 
@@ -215,6 +217,8 @@ export class LeaderRuntime {
     this.imageIntake = imageFiles && replica && new Intake({ ...modules, ...imageFiles, replica, signal });
     this.provisionalHomes = new ProvisionalHomes(featureOf("control"));
     const { pastUsage, accessLogs } = this;
+    const sizes = { measureBackups: measureBackups.bind(undefined, featureOf("backups")) };
+    this.monthlyUsage = pastUsage && new MonthlyTotals({ ...featureOf("usage"), ...sizes, pastUsage });
     this.#parts = {
       orchestrator: new Orchestrator({}, featureOf("orchestrator")),
       allocator: new Allocator(featureOf("allocator")),
@@ -255,6 +259,7 @@ export class LeaderRuntime {
       oneOffs: new OneOffReaper({ ...featureOf("control"), execs: this.execs }),
       usage: this.usage,
       ...(this.pastUsage && { pastUsage: this.pastUsage }),
+      ...(this.monthlyUsage && { monthlyUsage: this.monthlyUsage }),
       autoscaler: new Autoscaler(featureOf("autoscaler")),
       ...trafficLoops(featureOf("traffic")),
       volumeMeter,

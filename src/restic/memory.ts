@@ -191,6 +191,11 @@ export class MemoryRestic implements Restic {
     await this.#open("prune", repository, signal);
   }
 
+  async storedBytes(repository: Repository, signal: AbortSignal): Promise<number> {
+    const { snapshots } = await this.#open("storedBytes", repository, signal);
+    return [...snapshots.values()].reduce((sum, { content }) => sum + content.length, 0);
+  }
+
   async check(repository: Repository, _subset: unknown, signal: AbortSignal): Promise<void> {
     await this.#open("check", repository, signal);
   }

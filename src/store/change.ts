@@ -49,6 +49,7 @@ const codes: Readonly<Record<TableName, TableCode>> = {
   journalMark: TableCode.JOURNAL_MARK,
   tombstone: TableCode.TOMBSTONE,
   erasure: TableCode.ERASURE,
+  stackUsage: TableCode.STACK_USAGE,
   credential: TableCode.CREDENTIAL,
 };
 const names = new Map(Object.entries(codes).map(([name, code]) => [code, name as TableName]));
@@ -100,10 +101,10 @@ export function decodeRow(message: Row): { table: TableName; row: AnyRow } {
   return { table: row.$case, row: upgraded(row.$case, row.value) };
 }
 
-const unversionedTables: readonly TableName[] = ["audit", "journalEvent", "journalMark", "stackLock"];
+const unversionedTables: readonly TableName[] = ["audit", "journalEvent", "journalMark", "stackLock", "stackUsage"];
 
 /**
- * Whether a transaction gets a version of its own. A transaction that only adds to the audit trail or the journal, or
+ * Whether a transaction gets a version of its own. A transaction that only adds to the audit trail or the history, or
  * locks a stack, does not, so that a read or a refusal never changes the `Version.Index` of the next object.
  */
 export function advancesVersion(changes: readonly Change[]): boolean {

@@ -40,6 +40,8 @@ export const additions = {
   revocation: 11,
   tombstone: 11,
   erasure: 11,
+  stackUsage: 11,
+  "backup.size": 11,
   "backup.stack": 11,
   "backup.followsErasure": 11,
   "revision.spec.sharesVolumes": 11,

@@ -29,6 +29,7 @@ import type { Protection } from "../gen/skep/v1/protection.ts";
 import type { LeftGuards, Release, StackLock, StackRecord } from "../gen/skep/v1/releases.ts";
 import type { Standby } from "../gen/skep/v1/standby.ts";
 import type { Tombstone } from "../gen/skep/v1/tombstone.ts";
+import type { StackUsage } from "../gen/skep/v1/usage.ts";
 
 import {
   type LeftFolders,
@@ -87,6 +88,7 @@ export interface Rows {
   journalMark: JournalMark;
   tombstone: Tombstone;
   erasure: Erasure;
+  stackUsage: StackUsage;
   credential: Credential;
 }
 
@@ -145,6 +147,8 @@ export interface Indexes {
   journalMark: "isProblem";
   tombstone: never;
   erasure: never;
+  /** `stack`: "/" for the rows of the swarm. */
+  stackUsage: "month" | "stack";
   credential: never;
 }
 
@@ -248,6 +252,7 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
   journalMark: { isProblem: byField((mark) => (mark.began ? "yes" : "")) },
   tombstone: {},
   erasure: {},
+  stackUsage: { month: byField((row) => row.month), stack: byField((row) => row.stack || "/") },
   credential: {},
 };
 

@@ -1,7 +1,7 @@
 // /skep/v1/usage and /skep/v1/{nodes,services,tasks}/{id}/usage: the newest samples, and the history of one object.
 
 import { millis } from "../../base/index.ts";
-import type { PastObjects } from "../../docker/index.ts";
+import type { MonthlyUsage, PastObjects } from "../../docker/index.ts";
 import { findNode, findService, findTask, type View } from "../../manager/control/index.ts";
 import { nodeName } from "../../model/index.ts";
 import type { LeaderCall } from "../call.ts";
@@ -20,6 +20,7 @@ const finders = { node: findNode, service: findService, task: findTask };
 export const usageRoutes: readonly Route[] = [
   atLeader("GET", "/skep/v1/usage", ["read", "task", "view"], (call) => json(current(call))),
   atLeader("GET", "/skep/v1/usage/history", ["read", "task", "view"], (call) => list(call).then(json)),
+  atLeader("GET", "/skep/v1/usage/months", ["read", "stack", "view"], (call) => month(call).then(json)),
   ...(["node", "service", "task"] as const).map(historyRoute),
 ];
 
@@ -40,6 +41,13 @@ function historyRoute(table: keyof typeof finders): Route {
     const range = pastRangeOf(call.query);
     return json(await leaderPart(call, "pastUsage")[table](await pastKey(call, table), range));
   });
+}
+
+async function month(call: LeaderCall): Promise<MonthlyUsage> {
+  const month = call.query.get("month") || "this";
+  if (!/^(this|last|2\d{3}-(0[1-9]|1[0-2]))$/.test(month)) throw invalid("month must be YYYY-MM, this or last");
+  const usage = await leaderPart(call, "monthlyUsage").read({ month, stacks: call.query.all("stack") });
+  return { ...usage, ...coverageOf(call.control, Date.parse(`${usage.Month}-01`), usage.Incomplete) };
 }
 
 async function list(call: LeaderCall): Promise<PastObjects> {

@@ -84,6 +84,10 @@ export class Routes {
       }
       case "GET past/{id}/objects":
         return sendJson(response, await pastObjects(client, id, { ...period() }, params.getAll("name")));
+      case "GET months": {
+        const asked = { month: params.get("month") ?? "", stack: params.getAll("stack") };
+        return sendJson(response, await client.get("/skep/v1/usage/months", { query: asked }));
+      }
       case "GET journal":
         return sendJson(response, await journalOf(client, period()));
       case "GET failures":

@@ -28,3 +28,4 @@ export { BackupLoop } from "./loop.ts";
 export type { SaveState } from "./modules.ts";
 export { PoolPointTaker } from "./points/in-pools.ts";
 export { DataRollbacks } from "./points/rollbacks.ts";
+export { measureBackups } from "./sizes.ts";

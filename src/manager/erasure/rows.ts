@@ -76,6 +76,7 @@ export function historyRowsOf(view: View, stack: string, parts: StackParts): rea
   return [
     ...releasesOf(view, stack).map(({ id }): RowKey => ["release", id]),
     ...keysOf(view, "journalEvent", isOwn),
+    ...keysOf(view, "stackUsage", (row) => row.stack === stack),
     ...keysOf(
       view,
       "journalMark",

@@ -83,6 +83,8 @@ export interface Restic {
    * `isExact`, up to 5% of the repository stays unused, which saves downloads.
    */
   prune(repository: Repository, signal: AbortSignal, isExact?: boolean): Promise<void>;
+  /** The space that all snapshots need together. It reads no file's content, and writes nothing. */
+  storedBytes(repository: Repository, signal: AbortSignal): Promise<number>;
   /** The repositories that this host may have locked before its last boot, until those locks are gone or stale. */
   interruptedRepositories(): Promise<readonly string[]>;
   /** Removes those locks, and never that of a process that may be alive. Throws if one remains. */

@@ -278,6 +278,13 @@ export class HostRestic implements Restic {
     await this.#unlocked({ repository, args, signal }, (it) => this.#text(it));
   }
 
+  async storedBytes(repository: Repository, signal: AbortSignal): Promise<number> {
+    const args = ["stats", "--mode=raw-data", "--json", "--quiet"];
+    const [, bytes] = /"total_size":(\d+)/.exec(await this.#text({ repository, args, isReadOnly: true, signal })) ?? [];
+    if (bytes === undefined) throw new SwarmError("Unknown", "restic reported no size");
+    return Number(bytes);
+  }
+
   /** With its lock, a long check would keep every backup out. */
   async check(
     repository: Repository,

@@ -184,6 +184,11 @@ onRealHosts(...needs(programs, "stack erase", { timeout: 480_000 }), () => {
       expect.soft(before).toMatch(place);
     expect((await foundInBucket(repositories)).length).toBeGreaterThan(5);
 
+    const [month] = (await hosts.host(1).skep(["service", "stats", "--month", "this", "--format", "json"], { mayFail: true })).stdout.split("\n");
+    console.log(month);
+    const positive = expect.toSatisfy((value: number) => value > 0);
+    expect.soft(JSON.parse(month ?? "")).toMatchObject({ Stack: "shop", MemoryByteHours: positive, VolumeBytes: positive, BackupBytes: positive });
+
     await h3.killDaemon();
     await until("h3 is down", async () => (await nodeStates(hosts.host(1)))["h3"]?.startsWith("Down"));
     const output = await skep("stack erase -y shop");

@@ -48,6 +48,8 @@ onRealHosts(...needs(["chromium", "tmux", "haproxy", "restic"], "the boards"), (
     await page.getByRole("button", { name: /^Show \d+ more/ }).click();
     await expect.poll(() => page.innerText("main")).toContain("Release 2 of shop");
     await look(page, "Backups", /shop_pages.*OK\s+.* ago.*Not backed up\s+shop_cache/s);
+    await look(page, "Usage", /CPU hours.*blog.*shop\s+\d+\.\d\d\s/is);
+    await look(page, "shop", /Usage of shop.*\d{4}-\d\d-\d\d\s+\d+\.\d\d/s);
     await look(page, "Cluster", /All sites.*shop.test\s+[\d.]+\/s/s);
     await look(page, "Stacks", /blog\s+Stopped/);
     await look(page, "Services", /blog_web.*Stopped.*shop_web/s);

@@ -3,6 +3,7 @@ import type { Service } from "../../../docker/index.ts";
 import { type Client, segment } from "../../client.ts";
 import { anyArguments, verb } from "../../command.ts";
 import { listFormat } from "../../flags/shared.ts";
+import { monthFlag, printMonth } from "../month-stats.ts";
 import { pastFlags, pastQueryOf, printPast, serviceTable } from "../past-stats.ts";
 import { readUsage, renderStats, type StatsRow, taskRows } from "../stats.ts";
 
@@ -12,11 +13,13 @@ export const stats = verb({
   about: "Show resource usage per service, or per task of the given services",
   examples: [
     { about: "Show how a service's memory grew this week", command: "skep service stats --since 7d shop_web" },
+    { about: "Show what a stack used on each day of the last month", command: "skep service stats --month last shop" },
   ],
   args: anyArguments,
   offers: { names: ["service"] },
-  flags: { format: listFormat, ...pastFlags },
+  flags: { format: listFormat, month: monthFlag, ...pastFlags },
   async run({ flags, args, client, io }) {
+    if (flags.month !== undefined) return printMonth({ ...flags, month: flags.month, stacks: args }, { client, io });
     const query = pastQueryOf(flags, io.now());
     if (query) return printPast(serviceTable, { client, io, query, format: flags.format, names: args });
     const ids: string[] = [];

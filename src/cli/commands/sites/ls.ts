@@ -7,6 +7,7 @@ import { toggle } from "../../flags/basic.ts";
 import { listFormat } from "../../flags/shared.ts";
 import { type Listing, renderListing } from "../../format.ts";
 import { compareNatural, humanDuration, parseTimeMs } from "../../words.ts";
+import { monthFlag, printMonth } from "../month-stats.ts";
 import { pastFlags, pastQueryOf, printPast, siteTable } from "../past-stats.ts";
 
 export const ls = verb({
@@ -19,8 +20,9 @@ export const ls = verb({
     { about: "Find the hour in which a site was slow", command: "skep site ls --since 24h" },
   ],
   args: noArguments,
-  flags: { format: listFormat, quiet: toggle("Only display URLs", { short: "q" }), ...pastFlags },
-  async run({ flags: { format, quiet = false, ...past }, client, io }) {
+  flags: { format: listFormat, quiet: toggle("Only display URLs", { short: "q" }), month: monthFlag, ...pastFlags },
+  async run({ flags: { format, quiet = false, month, ...past }, client, io }) {
+    if (month !== undefined) return printMonth({ ...past, month, format }, { client, io });
     const query = pastQueryOf(past, io.now());
     const all = await client.get<readonly SiteRoute[]>("/skep/v1/sites");
     const sorted = all.toSorted((a, b) => compareNatural(a.Name, b.Name) || compareNatural(a.Path, b.Path));

@@ -17,6 +17,7 @@ import { ServicesPage } from "./pages/services.tsx";
 import { SitePage } from "./pages/site.tsx";
 import { SitesPage } from "./pages/sites.tsx";
 import { StacksPage } from "./pages/stacks.tsx";
+import { UsagePage } from "./pages/usage.tsx";
 import { VolumesPage } from "./pages/volumes.tsx";
 import { Empty, PageHead, Sentence, Status } from "./parts/basics.tsx";
 import { type Route, useRoute } from "./route.ts";
@@ -30,6 +31,7 @@ const sections = [
   { title: "Events", key: "4", pages: ["events"] },
   { title: "Volumes", key: "5", pages: ["volumes"] },
   { title: "Backups", key: "b", pages: ["backups"] },
+  { title: "Usage", key: "u", pages: ["usage"] },
   { title: "Networks", key: "6", pages: ["networks"] },
   { title: "Secrets", key: "7", pages: ["secrets", "secret"] },
   { title: "Configs", key: "8", pages: ["configs", "config"] },
@@ -98,6 +100,7 @@ function Page({ session, route: { page, id, tab } }: { session: Session; route: 
   if (page === "sites") return <SitesPage board={board} />;
   if (page === "site" && service) return <SitePage {...session} service={service} />;
   if (page === "backups") return <BackupsPage board={board} />;
+  if (page === "usage") return <UsagePage />;
   if (page === "events") return <EventsPage board={board} />;
   if (page === "networks") return <NetworksPage board={board} />;
   if (page === "secrets") return <PayloadsPage board={board} kind="secret" />;

@@ -207,6 +207,11 @@ const owners: Readonly<
       errors: ["control"],
     },
   },
+  stackUsage: {
+    creates: ["usage"],
+    deletes: ["usage", "control"],
+    fields: { figures: ["usage"], days: ["usage"], isFull: ["usage"] },
+  },
   tombstone: { creates: ["control"], deletes: ["control"], fields: {} },
   standby: {
     creates: ["mover", "control"],
@@ -365,6 +370,7 @@ const owners: Readonly<
       forgetFailure: ["backups"],
       stack: ["backups"],
       followsErasure: ["backups"],
+      size: ["backups"],
     },
   },
   journal: { creates: ["control"], deletes: ["control"], fields: { value: ["control"] } },
