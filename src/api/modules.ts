@@ -284,7 +284,13 @@ export interface LeaderParts {
   readonly pastUsage: PastUsageSource | undefined;
   /** The same. */
   readonly monthlyUsage:
-    | { read(query: { month: string; stacks: readonly string[]; isVisible?: (stack: string) => boolean }): Promise<MonthlyUsage> }
+    | {
+        read(query: {
+          month: string;
+          stacks: readonly string[];
+          isVisible?: (stack: string) => boolean;
+        }): Promise<MonthlyUsage>;
+      }
     | undefined;
 }
 

@@ -55,7 +55,14 @@ import { SafeguardLoop } from "./safeguards/index.ts";
 import { ServiceMetrics } from "./service-metrics.ts";
 import { AccessLogs, offerSiteMetrics } from "./sites/index.ts";
 import { trafficLoops } from "./traffic/index.ts";
-import { MonthlyTotals, type PastUsageReader, pastUsageOf, swarmTimeOf, UsageCollector, type UsageCopy } from "./usage/index.ts";
+import {
+  MonthlyTotals,
+  type PastUsageReader,
+  pastUsageOf,
+  swarmTimeOf,
+  UsageCollector,
+  type UsageCopy,
+} from "./usage/index.ts";
 import { Mover } from "./volumes/mover/index.ts";
 import { PoolLoop } from "./volumes/pools/index.ts";
 import { Archives, Copier, TransferJobs } from "./volumes/transfer/index.ts";

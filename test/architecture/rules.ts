@@ -40,6 +40,7 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
   "manager/backups": [...manager, "docker", "scheduler", "manager/control", "manager/volumes"],
   "manager/sites": [...manager, "manager/insight"],
   "manager/traffic": [...manager, "docker", "manager/orchestrator"],
+  "manager/erasure": [...manager, "docker", "manager/control", "manager/backups"],
   "manager/usage": [...manager, "docker"],
   "manager/journal": [...manager, "docker", "raft", "manager/control", "manager/usage"],
   "manager/warnings": [...manager, "docker", "manager/control", "manager/insight", "manager/usage"],

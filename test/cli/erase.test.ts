@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { SwarmError } from "../../src/base/index.ts";
 import { AccessRole, Credential } from "../../src/gen/skep/v1/access.ts";
 import { SiteCertificate } from "../../src/gen/skep/v1/certificates.ts";
+import { StackLock } from "../../src/gen/skep/v1/releases.ts";
 import { backupRecordOf, type Transaction, tableNames } from "../../src/store/index.ts";
 import { SimCluster, type SimClusterOptions } from "../simulator/cluster/index.ts";
 import { commandLineOf } from "./support/cluster.ts";
@@ -105,6 +106,7 @@ test("it lists, asks, and takes nothing of stacks with similar names", async () 
       Its specs, secrets, images and project files in the swarm's own backups: for 39 days, if backups go on.
       Its volumes' empty repositories, and old versions in a versioned bucket: until you delete them.
       Its specs and secrets in each manager's encrypted Raft log and snapshots: until later changes replace them, which can take months in a quiet swarm.
+      Its containers' variables in the free pages of each engine's own database: until the engine reuses them.
       Its names in the audit trail and the daemons' logs, and its last requests in the proxies' memory: until newer entries replace them.
       Checkouts and build caches, archives, registries, former backup targets, hosts that have left the swarm, and the disks' freed blocks: Skep cannot erase these.
     "
@@ -200,6 +202,38 @@ test("a node that is down follows when it returns, and the name stays taken unti
   await cluster.eventually("all is gone", () => traces().length === 0, 60_000);
 });
 
+test("the removal of a lost node ends the erasure [coolify#4870]", async () => {
+  const { cluster, ok, deploy, traces } = await start();
+  await deploy("shop");
+  cluster.host("w1").powerOff();
+  await cluster.eventually("w1 is down", () => !cluster.isReady("w1"));
+  await ok("stack erase -y shop");
+  await ok("node rm --force w1");
+  await cluster.advance(30_000);
+  expect(traces().filter((each) => each.includes(" "))).toEqual([]);
+});
+
+test("a volume with the stack's name for it, but another stack's label, stays [caprover#946]", async () => {
+  const { ok, deploy, traces } = await start();
+  await deploy("blog", fileOf("blog", { volumes: "{name: wiki}" }));
+  await ok("backup run");
+  await ok("stack rm blog");
+  await deploy("shop", fileOf("shop", { volumes: "{name: wiki}" }));
+  expect(await ok("stack erase -y shop")).toContain("volume wiki: another stack has created it");
+  expect(traces(/wiki$/)).toEqual(["wiki", expect.stringContaining("volume-wiki")]);
+});
+
+test("a deploy in progress is named, and nothing is erased [coolify#7773]", async () => {
+  const { cluster, skep, deploy, write } = await start();
+  await deploy("shop");
+  await write((tx) => tx.put("stackLock", StackLock.fromPartial({ id: "shop", origin: { author: "ci" } })));
+  expect(await skep("stack erase -y shop")).toMatchObject({
+    exit: 1,
+    err: expect.stringContaining("the deploy by ci"),
+  });
+  expect(cluster.running("shop_db")).toHaveLength(1);
+});
+
 test("a failing target is an error, and a repeat finishes", async () => {
   const { storage, skep, ok, deploy, traces } = await start();
   await deploy("shop");
@@ -212,7 +246,9 @@ test("a failing target is an error, and a repeat finishes", async () => {
     err: expect.stringContaining("backups: the target is down"),
   });
   const pruned: string[] = [];
-  storage.before = (method, { name }) => void (method === "prune" && pruned.push(name));
+  storage.before = (method, { name }) => {
+    if (method === "prune") pruned.push(name);
+  };
   await ok("stack erase shop");
   expect([traces(), pruned]).toEqual([[], ["volume-shop_rows"]]);
 });

@@ -30,7 +30,9 @@ async function start(options: SimClusterOptions = {}) {
     return result.out;
   };
   const rows = async (line: string): Promise<(UsageTotals & { Stack: string })[]> =>
-    (await skep(`service stats --format json --month ${line}`)).out.split("\n").flatMap((each) => (each ? JSON.parse(each) : []));
+    (await skep(`service stats --format json --month ${line}`)).out
+      .split("\n")
+      .flatMap((each) => (each ? JSON.parse(each) : []));
   const host = cluster.host("w1");
   return {
     cluster,
@@ -41,9 +43,11 @@ async function start(options: SimClusterOptions = {}) {
     serve: (name: string, requests: number, errors: number) =>
       host.proxy.count([...cluster.store.table("service").by("name", name)][0]?.id ?? "", false, requests, errors),
     fill: (volume: string, count: number) =>
-      Object.assign(host.disk?.directoryOf(volume) ?? expect.unreachable(), { content: { count, lastWriter: "test", lastWriteMs: 1 } }),
+      Object.assign(host.disk?.directoryOf(volume) ?? expect.unreachable(), {
+        content: { count, lastWriter: "test", lastWriteMs: 1 },
+      }),
     /** Sets all clocks, and waits until the swarm has believed them. */
-    async jumpTo(time: string) {
+    jumpTo: async (time: string) => {
       const byMs = Date.parse(time) - host.clock.now();
       for (const { clock } of cluster.hosts) clock.wallOffsetMs += byMs;
       await cluster.advance(minuteMs);
@@ -55,21 +59,56 @@ test("a month has each stack's totals, also after `down -v`, until the stack is 
   const { cluster, skep, ok, rows, deploy, serve, fill } = await start();
   await ok("backup init /mnt/backups");
   await deploy("shop");
-  await deploy("shop_v2");
+  await deploy("shop_v2", "app");
   fill("shop_rows", 5_000);
   await ok("backup run");
   await cluster.advance(minuteMs);
-  serve("shop_web", 1_234_567, 89);
+  serve("shop_web", 123_456, 89);
   await cluster.advance(15 * minuteMs);
   await ok("stack rm -v shop");
   await cluster.advance(2 * minuteMs);
-  expect(await skep("service stats --month this")).toMatchInlineSnapshot();
+  expect(await skep("service stats --month this")).toMatchInlineSnapshot(`
+    {
+      "err": "The history begins at 2026-01-01T00:00:00Z, when the swarm was created.
+    ",
+      "exit": 0,
+      "out": "STACK     PERIOD    CPU HOURS   MEM GiB-HOURS   NET IN / OUT   REQUESTS   5XX       VOLUMES    BACKUPS
+    shop      2026-01   0.14        0.27            0B / 0B        123456     89        4.883KiB   50B
+    shop_v2   2026-01   0.15        0.30            0B / 0B        0          0         0B         43B
+    ",
+    }
+  `);
   expect(await ok("site ls --month 2026-01")).toBe(await ok("service stats --month this"));
-  expect(await rows("2026-01 shop")).toMatchInlineSnapshot();
+  expect(await rows("2026-01 shop")).toMatchInlineSnapshot(`
+    [
+      {
+        "BackupBytes": 50,
+        "Backups": "50B",
+        "CPU": "0.14",
+        "CPUSeconds": 490,
+        "Complete": false,
+        "Errors": 89,
+        "Memory": "0.27",
+        "MemoryByteHours": 292295889,
+        "NetIO": "0B / 0B",
+        "Period": "2026-01-01",
+        "Requests": 123456,
+        "RxBytes": 0,
+        "Stack": "shop",
+        "TxBytes": 0,
+        "VolumeBytes": 5000,
+        "Volumes": "4.883KiB",
+      },
+    ]
+  `);
   await ok("stack erase -y shop");
   expect((await rows("this")).map(({ Stack }) => Stack)).toEqual(["shop_v2"]);
-  expect(await skep("service stats --month this shop")).toMatchObject({ exit: 1, err: expect.stringContaining("Stack shop has no usage in 2026-01") });
-  for (const month of ["2026-13", "2026-1", "january"]) expect((await skep(`site ls --month ${month}`)).err).toContain("month must be YYYY-MM");
+  expect(await skep("service stats --month this shop")).toMatchObject({
+    exit: 1,
+    err: expect.stringContaining("Stack shop has no usage in 2026-01"),
+  });
+  for (const month of ["2026-13", "2026-1", "january"])
+    expect((await skep(`site ls --month ${month}`)).err).toContain("month must be YYYY-MM");
 });
 
 test("midnight splits the months, and elections count nothing twice", async () => {
@@ -90,19 +129,32 @@ test("midnight splits the months, and elections count nothing twice", async () =
   await cluster.advance(2 * minuteMs);
   expect(await rows("2026-01")).toEqual([january]);
   const [february] = await rows("this");
-  expect([january, february]).toMatchObject([{ Requests: 100, Errors: 1, Complete: false }, { Requests: 7, Errors: 0 }]);
+  expect([january, february]).toMatchObject([
+    { Requests: 100, Errors: 1, Complete: false },
+    { Requests: 7, Errors: 0 },
+  ]);
   const midnightMs = Date.parse("2026-02-01");
   const nowMs = cluster.host("w1").clock.now();
   // A start loses up to two samples. An election loses four, and the newest two are not written yet.
-  expect((midnightMs - startMs) / 1000 - 2 * (january?.CPUSeconds ?? 0)).toSatisfy((lost: number) => Math.abs(lost) <= 20);
-  expect((nowMs - midnightMs) / 1000 - 2 * (february?.CPUSeconds ?? 0)).toSatisfy((lost: number) => lost >= 0 && lost <= 60);
-  expect(Math.round((january?.MemoryByteHours ?? 0) / gib * 3_600)).toBe(2 * (january?.CPUSeconds ?? 0));
-  expect(await skep("service stats --month last")).toMatchObject({ exit: 1, err: expect.stringMatching(/no totals for 2026-01-01.*lacks usage for/s) });
+  expect((midnightMs - startMs) / 1000 - 2 * (january?.CPUSeconds ?? 0)).toSatisfy(
+    (lost: number) => Math.abs(lost) <= 20,
+  );
+  expect((nowMs - midnightMs) / 1000 - 2 * (february?.CPUSeconds ?? 0)).toSatisfy(
+    (lost: number) => lost >= 0 && lost <= 60,
+  );
+  expect(Math.round(((january?.MemoryByteHours ?? 0) / gib) * 3_600)).toBe(2 * (january?.CPUSeconds ?? 0));
+  expect(await skep("service stats --month last")).toMatchObject({
+    exit: 1,
+    err: expect.stringMatching(/no totals for 2026-01-01.*lacks usage for/s),
+  });
 });
 
 test("two stacks that had a service of the same name get their own shares", async () => {
   const { cluster, ok, rows, deploy, serve } = await start();
-  for (const [stack, key, requests] of [["a", "b_c", 10], ["a_b", "c", 200]] as const) {
+  for (const [stack, key, requests] of [
+    ["a", "b_c", 10],
+    ["a_b", "c", 200],
+  ] as const) {
     await deploy(stack, key);
     await cluster.advance(minuteMs);
     serve("a_b_c", requests, 0);
@@ -110,7 +162,10 @@ test("two stacks that had a service of the same name get their own shares", asyn
     await ok(`stack rm ${stack}`);
     await cluster.advance(4 * minuteMs);
   }
-  expect(await rows("this")).toMatchObject([{ Stack: "a", Requests: 10 }, { Stack: "a_b", Requests: 200 }]);
+  expect(await rows("this")).toMatchObject([
+    { Stack: "a", Requests: 10 },
+    { Stack: "a_b", Requests: 200 },
+  ]);
 });
 
 test("a volume that cannot be measured is named", async () => {
@@ -118,7 +173,10 @@ test("a volume that cannot be measured is named", async () => {
   await deploy("shop");
   cluster.host("w1").powerOff();
   await cluster.advance(minuteMs);
-  expect(await skep("service stats --month this")).toMatchObject({ exit: 1, err: expect.stringContaining("Some volumes of shop were not measured in full on 2026-01-01") });
+  expect(await skep("service stats --month this")).toMatchObject({
+    exit: 1,
+    err: expect.stringContaining("Some volumes of shop were not measured in full on 2026-01-01"),
+  });
 });
 
 test("the totals outlive the samples for 13 months", async () => {
@@ -127,7 +185,8 @@ test("the totals outlive the samples for 13 months", async () => {
   await cluster.advance(minuteMs);
   serve("shop_web", 42, 0);
   await cluster.advance(16 * minuteMs);
-  const jumpMonths = (count: number) => jumpTo(new Date(Date.UTC(2026, count, 28, 1)).toISOString()).then(() => cluster.advance(minuteMs));
+  const jumpMonths = (count: number) =>
+    jumpTo(new Date(Date.UTC(2026, count, 28, 1)).toISOString()).then(() => cluster.advance(minuteMs));
   for (let count = 1; count <= 13; count++) await jumpMonths(count);
   expect(await rows("2026-01")).toMatchObject([{ Requests: 42 }]);
   await jumpMonths(14);
@@ -136,9 +195,22 @@ test("the totals outlive the samples for 13 months", async () => {
 
 test("14 months of 500 busy stacks take less than 10 MB of the state", async () => {
   const { cluster } = await start();
-  const figures = { cpuMs: 3e8, memoryByteHours: 200 * gib, rxBytes: 50 * gib, txBytes: 50 * gib, requests: 1e7, errors: 1e4, volumeBytes: 500 * gib, backupBytes: 500 * gib, spaceQuality: 2 };
+  const figures = {
+    cpuMs: 3e8,
+    memoryByteHours: 200 * gib,
+    rxBytes: 50 * gib,
+    txBytes: 50 * gib,
+    requests: 1e7,
+    errors: 1e4,
+    volumeBytes: 500 * gib,
+    backupBytes: 500 * gib,
+    spaceQuality: 2,
+  };
   const stacks = new Map(Array.from({ length: 500 }, (_, at) => [`client-${at}`, figures]));
-  const counts = Array.from({ length: 31 }, (_, at) => ({ day: CountedDay.fromPartial({ number: firstDayOf("2026-01") + at }), stacks }));
+  const counts = Array.from({ length: 31 }, (_, at) => ({
+    day: CountedDay.fromPartial({ number: firstDayOf("2026-01") + at }),
+    stacks,
+  }));
   const rows = [...rowsOfMonth(cluster.store, "2026-01", counts).values()];
   const bytes = 14 * rows.reduce((sum, row) => sum + StackUsage.encode(row).finish().length, 0);
   expect([rows.length, bytes]).toEqual([501, expect.toSatisfy((size: number) => size > 9e6 && size < 1e7)]);

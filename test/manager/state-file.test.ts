@@ -3,6 +3,7 @@ import { silentLog, silentMetrics, wallTime } from "../../src/base/index.ts";
 import { sealerFor } from "../../src/daemon/keys/index.ts";
 import { sha256 } from "../../src/daemon/storage/digest.ts";
 import { BackupHeader } from "../../src/gen/skep/v1/backup.ts";
+import { Erasure } from "../../src/gen/skep/v1/erasure.ts";
 import { Image } from "../../src/gen/skep/v1/images.ts";
 import { Cluster, TaskState } from "../../src/gen/skep/v1/objects.ts";
 import { NodeRole } from "../../src/gen/skep/v1/specs.ts";
@@ -264,6 +265,11 @@ describe("the restored swarm", () => {
     const store = await restored(await backup());
     expect([...store.table("volume").all()].filter(({ isUnverified }) => isUnverified)).toHaveLength(count);
     expect([...store.table("image").all()].filter(({ holders }) => holders.length === 0)).toHaveLength(count);
+  });
+
+  test("continues no erasure, whose name a later stack may have", async () => {
+    await memory.writer.update((tx) => tx.put("erasure", Erasure.fromPartial({ id: "shop" })));
+    expect((await restored(await backup())).table("erasure").size).toBe(0);
   });
 
   test("makes no backups until a user resumes them", async () => {

@@ -28,13 +28,22 @@ interface Request extends PeriodFlags {
   readonly stacks?: readonly string[];
 }
 
-export async function printMonth({ month, format, stacks = [], since, until }: Request, { client, io }: CommandContext) {
-  if (since !== undefined || until !== undefined) throw new CliError("conflicting options: --month and --since or --until");
+export async function printMonth(
+  { month, format, stacks = [], since, until }: Request,
+  { client, io }: CommandContext,
+) {
+  if (since !== undefined || until !== undefined)
+    throw new CliError("conflicting options: --month and --since or --until");
   const usage = await client.get<MonthlyUsage>("/skep/v1/usage/months", { query: { month, stack: stacks } });
-  const rows = usage.Stacks.flatMap(({ Days, ...total }) => Days?.map((day) => ({ Stack: total.Stack, ...day })) ?? total);
+  const rows = usage.Stacks.flatMap(
+    ({ Days, ...total }) => Days?.map((day) => ({ Stack: total.Stack, ...day })) ?? total,
+  );
   const headers = Object.fromEntries(Object.entries(texts).map(([field, [header]]) => [field, header]));
   const listing = listingOf("*formatter.monthContext", [...shown, ...numbers], shown, { ...headers, Errors: "5XX" });
-  const withTexts = rows.map((row) => ({ ...row, ...Object.fromEntries(Object.entries(texts).map(([field, [, textOf]]) => [field, textOf(row)])) }));
+  const withTexts = rows.map((row) => ({
+    ...row,
+    ...Object.fromEntries(Object.entries(texts).map(([field, [, textOf]]) => [field, textOf(row)])),
+  }));
   io.stdout.write(renderListing(listing, withTexts, { format, quiet: false }));
   const unknown = stacks.filter((name) => !usage.Stacks.some(({ Stack }) => Stack === name));
   const Incomplete = [...usage.Incomplete, ...unknown.map((name) => `Stack ${name} has no usage in ${usage.Month}.`)];

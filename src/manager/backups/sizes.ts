@@ -22,7 +22,10 @@ export async function measureBackups(modules: BackupModules, isForRead: boolean,
     return size === undefined || (!isForRead && Math.abs(clock.now() - millis(size.at)) > ageMaxMs);
   };
   const measure = async ({ id }: BackupRecord, limited: AbortSignal): Promise<void> => {
-    const size = { bytes: await target.restic.storedBytes(target.repositoryOf(id), limited), at: wallTime(clock.now()) };
+    const size = {
+      bytes: await target.restic.storedBytes(target.repositoryOf(id), limited),
+      at: wallTime(clock.now()),
+    };
     await writer.update((tx) => {
       const record = tx.table("backup").get(id);
       if (record) tx.put("backup", { ...record, size });

@@ -87,8 +87,7 @@ function remainsOf(view: View): readonly string[] {
   const keepMs = backupPlansOf(view).find(({ id }) => id === stateId)?.keepMs ?? 0;
   const days = plural(Math.ceil(keepMs / dayMs) + expiryDelayDays, "day");
   const state = view.table("backup").get(stateId);
-  const earlier =
-    (state?.generation ?? 0) > 1 ? ` Those from before a restore stay until 'skep backup forget ${stateId}'.` : "";
+  const earlier = (state?.generation ?? 0) > 1 ? " Those from before a restore of the swarm never expire." : "";
   const inTarget = [
     `Its specs, secrets, images and project files in the swarm's own backups: for ${days}, if backups go on.${earlier}`,
     "Its volumes' empty repositories, and old versions in a versioned bucket: until you delete them.",
@@ -96,6 +95,7 @@ function remainsOf(view: View): readonly string[] {
   return [
     ...(view.cluster?.backups ? inTarget : []),
     "Its specs and secrets in each manager's encrypted Raft log and snapshots: until later changes replace them, which can take months in a quiet swarm.",
+    "Its containers' variables in the free pages of each engine's own database: until the engine reuses them.",
     "Its names in the audit trail and the daemons' logs, and its last requests in the proxies' memory: until newer entries replace them.",
     "Checkouts and build caches, archives, registries, former backup targets, hosts that have left the swarm, and the disks' freed blocks: Skep cannot erase these.",
   ];

@@ -124,6 +124,8 @@ export async function restoredSnapshot(
     makeOnlyManager(tx, manager);
     suspendBackups(tx);
     beginNotingNodes(tx);
+    // The erasure may have ended since, and a new stack of that name may have its data on the nodes.
+    for (const { id } of [...tx.table("erasure").all()]) tx.delete("erasure", id);
     if (tx.cluster?.rootCa)
       tx.put("cluster", { ...tx.cluster, rootCa: { ...tx.cluster.rootCa, joinTokens: manager.joinTokens } });
     recordRestore(tx, header, manager.nodeId);

@@ -11,7 +11,7 @@ import {
   type RequestOf,
 } from "../../model/index.ts";
 import { listDiskUsers } from "../disk-users.ts";
-import { type EraseModules, eraseStack } from "../erasure/node.ts";
+import { eraseStack } from "../erasure/node.ts";
 import { findImage } from "../images/find.ts";
 import type { RetainedLogs } from "../logs/index.ts";
 import { AccessLog } from "../sites/access-log.ts";
@@ -36,7 +36,7 @@ type Modules = Parameters<typeof listCopies>[1] &
   Parameters<typeof pruneVolumes>[1] &
   Parameters<typeof findImage>[1] &
   Parameters<typeof listDiskUsers>[1] &
-  EraseModules &
+  Parameters<typeof eraseStack>[1] &
   CountModules &
   TaskRequestModules &
   Pick<SitesModules, "proxy"> & {

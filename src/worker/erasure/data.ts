@@ -15,7 +15,7 @@ import {
 import { resolveLinks } from "../volumes/copies.ts";
 import { pruneVolumes } from "../volumes/remove.ts";
 import { stagingBaseOf } from "../volumes/transfer/directories.ts";
-import type { EraseModules, Findings } from "./node.ts";
+import type { EraseModules, Findings } from "./findings.ts";
 
 const originalOf = (name: string): string => parseCopyName(name)?.volume ?? name;
 

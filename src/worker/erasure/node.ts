@@ -4,33 +4,10 @@ import { engineNameOf, messageOf, storedRepository } from "../../base/index.ts";
 import { EraseAnswer, type EraseRequest } from "../../gen/skep/v1/erasure.ts";
 import { imageKey, imageMatcher, sparingSource, stackIn, stackLabel } from "../../model/index.ts";
 import { taskLabel } from "../container/names.ts";
-import type { RemovalModules } from "../engine-modules.ts";
-import { type ImageCollector, keysOf } from "../images/collector.ts";
+import { keysOf } from "../images/collector.ts";
 import { repositoryOf } from "../images/ledger.ts";
-import type { FailedLogs, RetainedLogs } from "../logs/index.ts";
-import type { Tasks } from "../tasks/tasks.ts";
-import type { WorkerModules } from "../worker-modules.ts";
 import { findPaths, findVolumes } from "./data.ts";
-
-export type EraseModules = RemovalModules &
-  Pick<WorkerModules, "state" | "files" | "pools" | "syncedDirectories" | "volumeFiles" | "usageCopy"> & {
-    readonly tasks: Pick<Tasks, "assignments" | "flushed">;
-    readonly imageCollector: ImageCollector | undefined;
-    readonly failedLogs: FailedLogs | undefined;
-    readonly retainedLogs?: RetainedLogs | undefined;
-  };
-
-type Deletion = () => Promise<unknown> | undefined;
-
-/** The deletions are in their order, by the name that the user sees. */
-export interface Findings {
-  readonly data: Map<string, Deletion>;
-  readonly images: Map<string, Deletion>;
-  /** Records and logs, which are not listed. */
-  readonly traces: Deletion[];
-  readonly kept: Record<string, string>;
-  readonly foreignVolumes: string[];
-}
+import type { EraseModules, Findings } from "./findings.ts";
 
 /** Never rejects: a failure is part of the answer. */
 export async function eraseStack(
@@ -103,7 +80,7 @@ function findTraces(
   const { tasks, state, pools, failedLogs, retainedLogs, volumeFiles, usageCopy } = modules;
   const serviceIds = new Set(parts?.serviceIds);
   const isOwn = (id: string) => !sparingSource(sparedData, id) && !found.foreignVolumes.includes(id) && !found.kept[id];
-  const ids = [...(parts?.data.filter(isOwn) ?? []), ...found.data.keys()];
+  const ids = [...[...(parts?.data ?? []), ...(parts?.backups ?? [])].filter(isOwn), ...found.data.keys()];
   found.traces.push(
     ...ids.flatMap((id) => [() => pools?.erase(id), () => volumeFiles?.increments?.forget(id)]),
     () => failedLogs?.erase(serviceIds),

@@ -1,4 +1,5 @@
 // Puts a marker into all that a project has, erases it, and searches every disk and the bucket's contents for the marker.
+// The search cannot see into Raft's files and the backups of the state, which are encrypted. The command names both.
 
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
@@ -17,7 +18,10 @@ import { PooledProject } from "../support/pooled-project.ts";
 import { nodeStates, startSwarm } from "../support/swarm.ts";
 
 const timeoutMs = 200_000;
-const programs = ["restic", "weed", "btrfs", "rsync", "git", "docker-buildx"];
+const title = needs(["restic", "weed", "btrfs", "rsync", "git", "docker-buildx"], "stack erase", { timeout: 480_000 });
+
+/** Where the command says that the marker remains: the checkout, the build cache, and the engines' databases. */
+const announced = /^h1\/project-|^h1\/docker\/containerd\/.*\/(blobs|snapshots)\/|^h\d\/docker\/.*\/meta\.db$/;
 
 /** Prints each file that has the marker, also inside gzip, in which blobs and retained logs are stored. */
 const search = `const fs = require("node:fs"), zlib = require("node:zlib");
@@ -30,7 +34,7 @@ const visit = (path) => {
   try {
     const stats = fs.lstatSync(path);
     if (stats.isDirectory()) return fs.readdirSync(path).forEach((name) => visit(path + "/" + name));
-    const bytes = stats.isFile() ? fs.readFileSync(path) : Buffer.alloc(0);
+    const bytes = stats.isFile() && stats.size > 0 ? fs.readFileSync(path) : Buffer.alloc(0);
     if (path.includes(marker) || bytes.includes(marker) || (bytes.length < 2 ** 23 && inGzip(bytes))) console.log(path);
   } catch (error) { if (error.code !== "ENOENT") console.log(path + ": " + error.code); }
 };
@@ -83,14 +87,14 @@ function filesOf(name: string, marker: string) {
   };
 }
 
-onRealHosts(...needs(programs, "stack erase", { timeout: 480_000 }), () => {
+onRealHosts(...title, () => {
   const [marker, otherMarker] = ["erased", "spared"].map((word) => word + randomBytes(8).toString("hex")) as [
     string,
     string,
   ];
   let hosts: Hosts;
   let otherCompose: (line: string) => Promise<void>;
-  const known = new Set(["images", "state"]);
+  const known = new Set(["images"]);
   let bucket: Awaited<ReturnType<typeof startBucket>>;
   const skep = async (line: string) => (await hosts.host(1).skep(line.split(" "), { timeoutMs })).stdout;
   const until = (what: string, look: () => Promise<unknown>) =>
@@ -141,11 +145,18 @@ onRealHosts(...needs(programs, "stack erase", { timeout: 480_000 }), () => {
     return found;
   }
 
-  /** Where the command says that it cannot erase: the checkout, and the build cache. */
-  async function foundOnHosts(text: string): Promise<readonly string[]> {
-    await hosts.host(1).docker(["builder", "prune", "-af"], { to: "engine" });
-    const all = await Promise.all(hosts.all.map((host) => foundOn(host, text)));
-    return all.flat().filter((path) => !path.startsWith("h1/project-"));
+  async function foundOnHosts(text: string, among = hosts.all): Promise<readonly string[]> {
+    const all = await Promise.all(among.map((host) => foundOn(host, text)));
+    return all.flat().filter((path) => !announced.test(path));
+  }
+
+  /** The build cache shares its directories with the images, so the engines' lists must show that these are gone. */
+  async function imagesOf(stack: string): Promise<readonly string[]> {
+    const list = ["image", "ls", "--all", "--format", "{{.Repository}}"];
+    const lists = await Promise.all(hosts.all.map((host) => host.docker(list, { to: "engine" })));
+    return lists
+      .flatMap(({ stdout }) => stdout.split("\n"))
+      .filter((name) => name.includes(`/${stack}/`) || name === "<none>");
   }
 
   beforeAll(async () => {
@@ -182,12 +193,16 @@ onRealHosts(...needs(programs, "stack erase", { timeout: 480_000 }), () => {
       /h3.*shop_far/,
     ])
       expect.soft(before).toMatch(place);
-    expect((await foundInBucket(repositories)).length).toBeGreaterThan(5);
+    expect((await foundInBucket(repositories)).length).toBeGreaterThan(4);
 
-    const [month] = (await hosts.host(1).skep(["service", "stats", "--month", "this", "--format", "json"], { mayFail: true })).stdout.split("\n");
+    const [month] = (
+      await hosts.host(1).skep(["service", "stats", "--month", "this", "--format", "json"], { mayFail: true })
+    ).stdout.split("\n");
     console.log(month);
     const positive = expect.toSatisfy((value: number) => value > 0);
-    expect.soft(JSON.parse(month ?? "")).toMatchObject({ Stack: "shop", MemoryByteHours: positive, VolumeBytes: positive, BackupBytes: positive });
+    expect
+      .soft(JSON.parse(month ?? ""))
+      .toMatchObject({ Stack: "shop", MemoryByteHours: positive, VolumeBytes: positive, BackupBytes: positive });
 
     await h3.killDaemon();
     await until("h3 is down", async () => (await nodeStates(hosts.host(1)))["h3"]?.startsWith("Down"));
@@ -195,24 +210,26 @@ onRealHosts(...needs(programs, "stack erase", { timeout: 480_000 }), () => {
     console.log(output);
     expect.soft(output).toContain("All that h3 has");
     expect.soft(output).toContain("path /srv/theirs on h2: Skep did not create it");
-    expect.soft(await foundOn(h2)).toEqual(["h2/srv/theirs/" + marker]);
+    expect.soft(await foundOnHosts(marker, [h2])).toEqual(["h2/srv/theirs/" + marker]);
     await h3.startDaemon();
     await until("the erasure has ended", async () => (await skep("stack erase shop")).trim() === "");
 
     expect.soft(await foundOnHosts(marker)).toEqual(["h2/srv/theirs/" + marker]);
-    expect.soft(await foundInBucket(repositories)).toEqual(["images", "state"]);
-    expect.soft(await foundInBucket(["images", "state"], "latest")).toEqual([]);
+    expect.soft(await foundInBucket(repositories)).toEqual(["images"]);
+    expect.soft(await foundInBucket(["images"], "latest")).toEqual([]);
+    expect.soft(await imagesOf("shop")).toEqual([]);
+    expect(await imagesOf("shop_v2")).toHaveLength(2);
     expect(await skep("system history")).not.toContain(marker);
     expect(await skep("stack services shop_v2 --format {{.Replicas}}")).toBe("1/1\n");
-    expect((await foundOnHosts(otherMarker)).join("\n")).toMatch(/shop_v2_rows/);
+    expect((await foundOnHosts(otherMarker, [h2])).join("\n")).toMatch(/shop_v2_rows/);
   });
 
   test("a project after `down -v`", async () => {
     await otherCompose("down -v");
     console.log(await skep("stack erase -y shop_v2"));
     expect.soft(await foundOnHosts(otherMarker)).toEqual([]);
-    expect.soft(await foundInBucket(await repositoryNames(), "all", otherMarker)).toEqual(["images", "state"]);
-    await skep("backup run");
-    expect.soft(await foundInBucket(["images", "state"], "latest", otherMarker)).toEqual([]);
+    expect.soft(await imagesOf("shop_v2")).toEqual([]);
+    expect.soft(await foundInBucket(await repositoryNames(), "all", otherMarker)).toEqual(["images"]);
+    expect.soft(await foundInBucket(["images"], "latest", otherMarker)).toEqual([]);
   });
 });

@@ -86,12 +86,20 @@ export interface BackupRecord {
     | undefined;
   /** For the state: a stack has been erased, so the snapshots of stored images expire with the states that name them. */
   readonly followsErasure?: boolean | undefined;
+  readonly size?: RepositorySize | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
 export interface BackupRecord_LabelsEntry {
   readonly key: string;
   readonly value: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** The space that a repository's snapshots need together, after deduplication and compression. */
+export interface RepositorySize {
+  readonly bytes: number;
+  readonly at: Timestamp | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -285,6 +293,7 @@ function createBaseBackupRecord(): BackupRecord {
     revocationRequest: undefined,
     stack: undefined,
     followsErasure: undefined,
+    size: undefined,
   };
 }
 
@@ -373,6 +382,9 @@ export const BackupRecord = {
     }
     if (message.followsErasure !== undefined) {
       writer.uint32(11872).bool(message.followsErasure);
+    }
+    if (message.size !== undefined) {
+      RepositorySize.encode(message.size, writer.uint32(11882).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -584,6 +596,13 @@ export const BackupRecord = {
 
           message.followsErasure = reader.bool();
           continue;
+        case 1485:
+          if (tag !== 11882) {
+            break;
+          }
+
+          message.size = RepositorySize.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -652,6 +671,9 @@ export const BackupRecord = {
     message.revocationRequest = object.revocationRequest ?? undefined;
     message.stack = object.stack ?? undefined;
     message.followsErasure = object.followsErasure ?? undefined;
+    message.size = (object.size !== undefined && object.size !== null)
+      ? RepositorySize.fromPartial(object.size)
+      : undefined;
     return message;
   },
 };
@@ -710,6 +732,64 @@ export const BackupRecord_LabelsEntry = {
     copyUnknown(object, message);
     message.key = object.key ?? "";
     message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBaseRepositorySize(): RepositorySize {
+  return { bytes: 0, at: undefined };
+}
+
+export const RepositorySize = {
+  encode(message: RepositorySize, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.bytes !== 0) {
+      writer.uint32(8).uint64(message.bytes);
+    }
+    if (message.at !== undefined) {
+      Timestamp.encode(message.at, writer.uint32(18).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): RepositorySize {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseRepositorySize() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.bytes = longToNumber(reader.uint64() as Long);
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.at = Timestamp.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<RepositorySize>): RepositorySize {
+    return RepositorySize.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RepositorySize>): RepositorySize {
+    const message = createBaseRepositorySize() as any;
+    copyUnknown(object, message);
+    message.bytes = object.bytes ?? 0;
+    message.at = (object.at !== undefined && object.at !== null) ? Timestamp.fromPartial(object.at) : undefined;
     return message;
   },
 };

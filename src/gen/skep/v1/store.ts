@@ -36,6 +36,7 @@ import { Protection } from "./protection.ts";
 import { LeftGuards, Release, StackLock, StackRecord } from "./releases.ts";
 import { Standby } from "./standby.ts";
 import { Tombstone } from "./tombstone.ts";
+import { StackUsage } from "./usage.ts";
 import { LeftFolders, MountedFolder, ReplicaCopies, Volume } from "./volume.ts";
 
 export const protobufPackage = "skep.v1";
@@ -67,6 +68,7 @@ export const Table = {
   TOMBSTONE: 1290,
   STANDBY: 1470,
   ERASURE: 1483,
+  STACK_USAGE: 1484,
   IMAGE: 300,
   RELEASE: 520,
   STACK_LOCK: 521,
@@ -109,6 +111,7 @@ export namespace Table {
   export type TOMBSTONE = typeof Table.TOMBSTONE;
   export type STANDBY = typeof Table.STANDBY;
   export type ERASURE = typeof Table.ERASURE;
+  export type STACK_USAGE = typeof Table.STACK_USAGE;
   export type IMAGE = typeof Table.IMAGE;
   export type RELEASE = typeof Table.RELEASE;
   export type STACK_LOCK = typeof Table.STACK_LOCK;
@@ -172,6 +175,7 @@ export interface Row {
     | { readonly $case: "tombstone"; readonly value: Tombstone }
     | { readonly $case: "standby"; readonly value: Standby }
     | { readonly $case: "erasure"; readonly value: Erasure }
+    | { readonly $case: "stackUsage"; readonly value: StackUsage }
     | { readonly $case: "image"; readonly value: Image }
     | { readonly $case: "release"; readonly value: Release }
     | { readonly $case: "stackLock"; readonly value: StackLock }
@@ -494,6 +498,9 @@ export const Row = {
       case "erasure":
         Erasure.encode(message.row.value, writer.uint32(11866).fork()).ldelim();
         break;
+      case "stackUsage":
+        StackUsage.encode(message.row.value, writer.uint32(11874).fork()).ldelim();
+        break;
       case "image":
         Image.encode(message.row.value, writer.uint32(2402).fork()).ldelim();
         break;
@@ -714,6 +721,13 @@ export const Row = {
 
           message.row = { $case: "erasure", value: Erasure.decode(reader, reader.uint32()) };
           continue;
+        case 1484:
+          if (tag !== 11874) {
+            break;
+          }
+
+          message.row = { $case: "stackUsage", value: StackUsage.decode(reader, reader.uint32()) };
+          continue;
         case 300:
           if (tag !== 2402) {
             break;
@@ -880,6 +894,9 @@ export const Row = {
     }
     if (object.row?.$case === "erasure" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "erasure", value: Erasure.fromPartial(object.row.value) };
+    }
+    if (object.row?.$case === "stackUsage" && object.row?.value !== undefined && object.row?.value !== null) {
+      message.row = { $case: "stackUsage", value: StackUsage.fromPartial(object.row.value) };
     }
     if (object.row?.$case === "image" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "image", value: Image.fromPartial(object.row.value) };

@@ -16,7 +16,17 @@ export const monthsKept = 14;
 const stacksMax = 2_000;
 
 /** In the order of the stored format. `spaceQuality` is one of `spaceQualities`. */
-const figureNames = ["cpuMs", "memoryByteHours", "rxBytes", "txBytes", "requests", "errors", "volumeBytes", "backupBytes", "spaceQuality"] as const;
+const figureNames = [
+  "cpuMs",
+  "memoryByteHours",
+  "rxBytes",
+  "txBytes",
+  "requests",
+  "errors",
+  "volumeBytes",
+  "backupBytes",
+  "spaceQuality",
+] as const;
 export type Figures = Record<(typeof figureNames)[number], number>;
 /** One whole measurement on a day is enough, so the highest counts. */
 export const spaceQualities = { partial: 1, whole: 2 } as const;
@@ -37,7 +47,10 @@ export function figuresOn({ month, figures }: StackUsage, day: number): Figures 
 }
 
 export function countedDayOf(view: View, day: number): CountedDay | undefined {
-  return view.table("stackUsage").get(`${monthOf(day)}/`)?.days.find(({ number }) => number === day);
+  return view
+    .table("stackUsage")
+    .get(`${monthOf(day)}/`)
+    ?.days.find(({ number }) => number === day);
 }
 
 /** The rows of a month by their stack, with the counts of its days. The swarm's row has the key "". */
@@ -68,5 +81,8 @@ function withFigures(row: StackUsage, day: number, counted: Partial<Figures>): S
 
 /** The newest first. */
 export function storedMonthsOf(view: View): readonly string[] {
-  return [...view.table("stackUsage").by("stack", "/")].map(({ month }) => month).sort().reverse();
+  return [...view.table("stackUsage").by("stack", "/")]
+    .map(({ month }) => month)
+    .sort()
+    .reverse();
 }

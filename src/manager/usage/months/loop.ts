@@ -5,7 +5,14 @@ import { atMost, millis, SwarmError } from "../../../base/index.ts";
 import type { MonthlyUsage } from "../../../docker/index.ts";
 import { CountedDay } from "../../../gen/skep/v1/usage.ts";
 import { deepEqual, type NodeVolumes } from "../../../model/index.ts";
-import { LeaderLoop, type LoopModules, mayWrite, type RowChange, requireWritable, type View } from "../../../store/index.ts";
+import {
+  LeaderLoop,
+  type LoopModules,
+  mayWrite,
+  type RowChange,
+  requireWritable,
+  type View,
+} from "../../../store/index.ts";
 import { keptMs } from "../past/rings.ts";
 import type { SwarmTime } from "../past/time.ts";
 import { countedDayOf, type DayCount, dayMs, monthOf, monthsKept, rowsOfMonth, storedMonthsOf } from "./days.ts";
@@ -57,7 +64,11 @@ export class MonthlyTotals extends LeaderLoop<MonthModules> {
     this.#recent = undefined;
   }
 
-  async read({ month: asked, stacks, isVisible = () => true }: MonthQuery): Promise<Omit<MonthlyUsage, "SwarmCreatedAt">> {
+  async read({
+    month: asked,
+    stacks,
+    isVisible = () => true,
+  }: MonthQuery): Promise<Omit<MonthlyUsage, "SwarmCreatedAt">> {
     const { store, clock, signal } = this.modules;
     requireWritable(store, "stackUsage", "the usage of a month");
     const { today, firstDay, open } = this.#days();
@@ -65,11 +76,17 @@ export class MonthlyTotals extends LeaderLoop<MonthModules> {
     const isOpen = open.some((day) => monthOf(day) === Month);
     if (isOpen && clock.monotonic() - (this.#recent?.endedMs ?? -Infinity) > countAgeMaxMs) {
       const recent = { counts: this.#count(true, signal), endedMs: Infinity };
-      void recent.counts.then(() => clock.monotonic(), () => -Infinity).then((ms) => (recent.endedMs = ms));
+      void recent.counts
+        .then(
+          () => clock.monotonic(),
+          () => -Infinity,
+        )
+        .then((ms) => (recent.endedMs = ms));
       this.#recent = recent;
     }
     const counts = isOpen && this.#recent ? await atMost(clock, readWaitMs, this.#recent.counts) : [];
-    if (counts === undefined) throw new SwarmError("Unavailable", "the leader is still counting: try again in a minute");
+    if (counts === undefined)
+      throw new SwarmError("Unavailable", "the leader is still counting: try again in a minute");
     const isShown = (stack: string) => isVisible(stack) && (stacks.length === 0 || stacks.includes(stack));
     const query = { month: Month, firstDay, today, isShown, withDays: stacks.length > 0 };
     const Months = [...new Set([...open.map(monthOf), ...storedMonthsOf(store)])].sort().reverse();
@@ -79,7 +96,8 @@ export class MonthlyTotals extends LeaderLoop<MonthModules> {
   async work(signal: AbortSignal): Promise<number> {
     const { store, clock, time } = this.modules;
     const quarter = Math.floor((time.nowMs - settleMs) / storeEveryMs);
-    const isReady = clock.monotonic() - this.#startedMs >= firstStoreMs && time.isCertain && mayWrite(store, "stackUsage");
+    const isReady =
+      clock.monotonic() - this.#startedMs >= firstStoreMs && time.isCertain && mayWrite(store, "stackUsage");
     if (isReady && quarter !== this.#storedQuarter) {
       await this.#store(signal);
       this.#storedQuarter = quarter;
@@ -94,7 +112,12 @@ export class MonthlyTotals extends LeaderLoop<MonthModules> {
     const today = Math.floor(time.nowMs / dayMs);
     const firstDay = Math.min(today, Math.floor(foundedMs / dayMs));
     const reached = Array.from({ length: keptMs / dayMs }, (_, age) => today - age).filter((day) => day >= firstDay);
-    return { foundedMs, firstDay, today, open: reached.filter((day) => day === today || !countedDayOf(store, day)?.isFinal).reverse() };
+    return {
+      foundedMs,
+      firstDay,
+      today,
+      open: reached.filter((day) => day === today || !countedDayOf(store, day)?.isFinal).reverse(),
+    };
   }
 
   async #count(isForRead: boolean, signal: AbortSignal): Promise<readonly DayCount[]> {
@@ -102,16 +125,25 @@ export class MonthlyTotals extends LeaderLoop<MonthModules> {
     const beganMs = clock.monotonic();
     const { nowMs } = time;
     const { foundedMs, today, open } = this.#days();
-    const [missing] = await Promise.all([this.#missingSeconds(open, foundedMs, signal), measureBackups(isForRead, signal)]);
+    const [missing] = await Promise.all([
+      this.#missingSeconds(open, foundedMs, signal),
+      measureBackups(isForRead, signal),
+    ]);
     // The search for gaps has filled the leader's copy from the others.
     const range = { sinceMs: (open[0] ?? today) * dayMs, untilMs: Infinity, isLocal: isForRead };
-    const [sums, spaces] = await Promise.all([sumSamples(pastUsage, store, range, signal), measureSpace(store, volumes)]);
+    const [sums, spaces] = await Promise.all([
+      sumSamples(pastUsage, store, range, signal),
+      measureSpace(store, volumes),
+    ]);
     return open.map((number, at) => {
       const stacks = sums.get(number) ?? new Map();
       if (number === today) for (const [stack, space] of spaces) stacks.set(stack, { ...stacks.get(stack), ...space });
       for (const stack of stacks.keys()) if (this.#isErased(stack, beganMs, store)) stacks.delete(stack);
       const isFinal = nowMs >= (number + 1) * dayMs + settleMs;
-      return { day: CountedDay.fromPartial({ number, isFinal, missingSeconds: missing[at], hasSpace: number === today }), stacks };
+      return {
+        day: CountedDay.fromPartial({ number, isFinal, missingSeconds: missing[at] ?? 0, hasSpace: number === today }),
+        stacks,
+      };
     });
   }
 
@@ -143,7 +175,9 @@ export class MonthlyTotals extends LeaderLoop<MonthModules> {
     // A month from a clock that was ahead must not replace a real one.
     const past = storedMonthsOf(store).filter((month) => month <= monthOf(this.#days().today));
     for (const month of past.slice(monthsKept))
-      await writer.update((tx) => [...tx.table("stackUsage").by("month", month)].forEach(({ id }) => tx.delete("stackUsage", id)));
+      await writer.update((tx) =>
+        [...tx.table("stackUsage").by("month", month)].forEach(({ id }) => tx.delete("stackUsage", id)),
+      );
   }
 
   #isErased(stack: string, sinceMs: number, view: View): boolean {

@@ -16,7 +16,10 @@ interface Query {
   readonly withDays: boolean;
 }
 
-export function reportOf(rows: ReadonlyMap<string, StackUsage>, query: Query): Pick<MonthlyUsage, "Stacks" | "Incomplete"> {
+export function reportOf(
+  rows: ReadonlyMap<string, StackUsage>,
+  query: Query,
+): Pick<MonthlyUsage, "Stacks" | "Incomplete"> {
   const { month, firstDay, today, isShown, withDays } = query;
   const counted = new Map(rows.get("")?.days.map((day) => [day.number, day]));
   const allDays = Array.from({ length: 31 }, (_, at) => firstDayOf(month) + at).filter((day) => monthOf(day) === month);
@@ -34,19 +37,28 @@ export function reportOf(rows: ReadonlyMap<string, StackUsage>, query: Query): P
   ].filter((text) => typeof text === "string");
   const isWhole = (day: number) => counted.get(day)?.isFinal === true && ![gapped, unmeasured].flat().includes(day);
   const shown = [...rows.values()].filter(({ stack }) => stack !== "" && isShown(stack));
-  const Stacks = shown.toSorted((a, b) => (a.stack < b.stack ? -1 : 1)).map((row): StackMonth => {
-    const figures = days.map((day) => [day, figuresOn(row, day)] as const);
-    const partial = figures.flatMap(([day, { spaceQuality }]) => (spaceQuality === spaceQualities.partial ? day : []));
-    if (partial.length > 0) Incomplete.push(`Some volumes of ${row.stack} were not measured in full on ${dates(partial)}.`);
-    const isComplete = (day: number) => isWhole(day) && !partial.includes(day);
-    const used = figures.filter(([, each]) => Object.values(each).some(Boolean));
-    const isOver = monthOf(today) > month;
-    return {
-      Stack: row.stack,
-      ...totalsOf(month, isOver && days.every(isComplete), used.map(([, each]) => each)),
-      ...(withDays && { Days: used.map(([day, each]) => totalsOf(dateOf(day), isComplete(day), [each])) }),
-    };
-  });
+  const Stacks = shown
+    .toSorted((a, b) => (a.stack < b.stack ? -1 : 1))
+    .map((row): StackMonth => {
+      const figures = days.map((day) => [day, figuresOn(row, day)] as const);
+      const partial = figures.flatMap(([day, { spaceQuality }]) =>
+        spaceQuality === spaceQualities.partial ? day : [],
+      );
+      if (partial.length > 0)
+        Incomplete.push(`Some volumes of ${row.stack} were not measured in full on ${dates(partial)}.`);
+      const isComplete = (day: number) => isWhole(day) && !partial.includes(day);
+      const used = figures.filter(([, each]) => Object.values(each).some(Boolean));
+      const isOver = monthOf(today) > month;
+      return {
+        Stack: row.stack,
+        ...totalsOf(
+          month,
+          isOver && days.every(isComplete),
+          used.map(([, each]) => each),
+        ),
+        ...(withDays && { Days: used.map(([day, each]) => totalsOf(dateOf(day), isComplete(day), [each])) }),
+      };
+    });
   return { Stacks, Incomplete };
 }
 

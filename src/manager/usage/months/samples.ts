@@ -24,7 +24,10 @@ export function ownersOf(view: View): ReadonlyMap<string, readonly Owner[]> {
   for (const { name, isNode, stack = "", createdMs } of view.table("tombstone").all())
     if (!isNode) append(owners, name, { stack, createdMs });
   for (const service of view.table("service").all())
-    append(owners, service.name, { stack: stackOf(specOf(view, service)) ?? "", createdMs: millis(service.meta?.createdAt) });
+    append(owners, service.name, {
+      stack: stackOf(specOf(view, service)) ?? "",
+      createdMs: millis(service.meta?.createdAt),
+    });
   for (const each of owners.values()) each.sort((a, b) => a.createdMs - b.createdMs);
   return owners;
 }
@@ -33,7 +36,11 @@ export function ownersOf(view: View): ReadonlyMap<string, readonly Owner[]> {
 export async function sumSamples(samples: Samples, view: View, range: PastRange, signal: AbortSignal) {
   const owners = ownersOf(view);
   const days = new Map<number, Map<string, Partial<Figures>>>();
-  const add = (name: string, past: PastPeriods & { MeasuredSeconds: readonly number[] }, rates: Partial<Record<keyof Figures, Rate>>) => {
+  const add = (
+    name: string,
+    past: PastPeriods & { MeasuredSeconds: readonly number[] },
+    rates: Partial<Record<keyof Figures, Rate>>,
+  ) => {
     for (const [at, time] of past.Times.entries()) {
       const seconds = past.MeasuredSeconds[at] ?? 0;
       const all = owners.get(name) ?? [];

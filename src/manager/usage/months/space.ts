@@ -2,14 +2,25 @@
 
 import type { VolumeCopy } from "../../../gen/skep/v1/copies.ts";
 import type { Volume } from "../../../gen/skep/v1/volume.ts";
-import { checkoutIdOf, isBindDirectory, isCheckoutId, type NodeVolumes, parseCopyName, stackIn, withParents } from "../../../model/index.ts";
+import {
+  checkoutIdOf,
+  isBindDirectory,
+  isCheckoutId,
+  type NodeVolumes,
+  parseCopyName,
+  stackIn,
+  withParents,
+} from "../../../model/index.ts";
 import type { View } from "../../../store/index.ts";
 import { type Figures, spaceQualities } from "./days.ts";
 import { ownersOf } from "./samples.ts";
 
 type Space = Pick<Figures, "volumeBytes" | "backupBytes" | "spaceQuality">;
 
-export async function measureSpace(view: View, volumes: Pick<NodeVolumes, "list">): Promise<ReadonlyMap<string, Space>> {
+export async function measureSpace(
+  view: View,
+  volumes: Pick<NodeVolumes, "list">,
+): Promise<ReadonlyMap<string, Space>> {
   const owners = ownersOf(view);
   // A volume that an erasure has spared still has the label of a stack that nothing else remembers.
   const known = new Set([...owners.values()].flatMap((all) => all.map(({ stack }) => stack)));
@@ -22,7 +33,11 @@ export async function measureSpace(view: View, volumes: Pick<NodeVolumes, "list"
     const space = { volumeBytes: 0, backupBytes: 0, spaceQuality: spaceQualities.whole };
     return stack === undefined ? space : spaces.getOrInsert(stack, space);
   };
-  const stacksOf = (row: Volume | undefined) => [row?.keptAt?.stack, owners.get(row?.service ?? "")?.at(-1)?.stack, row?.stack];
+  const stacksOf = (row: Volume | undefined) => [
+    row?.keptAt?.stack,
+    owners.get(row?.service ?? "")?.at(-1)?.stack,
+    row?.stack,
+  ];
   const add = (nodeId: string, { name, labels, usage }: VolumeCopy): void => {
     const row = view.table("volume").get(name);
     if (parseCopyName(name) || (row?.home ?? nodeId) !== nodeId) return;
@@ -30,11 +45,16 @@ export async function measureSpace(view: View, volumes: Pick<NodeVolumes, "list"
     space.volumeBytes += usage?.diskBytes ?? usage?.bytes ?? 0;
     if (usage?.isPartial) space.spaceQuality = spaceQualities.partial;
   };
-  const isInsideAnother = (path: string) => withParents(path).slice(1).some((each) => view.table("volume").get(each)?.home);
+  const isInsideAnother = (path: string) =>
+    withParents(path)
+      .slice(1)
+      .some((each) => view.table("volume").get(each)?.home);
   const measuring = [...view.table("node").all()].map(async ({ id: nodeId }) => {
     const homed = [...view.table("volume").by("home", nodeId)];
     const names = homed.map(({ id }) => id).filter((id) => isBindDirectory(id) && !isInsideAnother(id));
-    const lists = [undefined, ...(names.length > 0 ? [names] : [])].map((each) => volumes.list({ names: each, nodeIds: [nodeId], measure: true }));
+    const lists = [undefined, ...(names.length > 0 ? [names] : [])].map((each) =>
+      volumes.list({ names: each, nodeIds: [nodeId], measure: true }),
+    );
     for (const { copies } of (await Promise.all(lists)).flat()) {
       for (const copy of copies ?? []) add(nodeId, copy);
       for (const row of copies ? [] : homed) spaceOf(...stacksOf(row)).spaceQuality = spaceQualities.partial;

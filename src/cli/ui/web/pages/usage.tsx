@@ -14,12 +14,22 @@ export function UsagePage() {
   const { value, error } = useFetch<MonthlyUsage>(`months?${query.toString()}`, undefined);
   const all = (value?.Stacks ?? []).flatMap((each) => [each, ...(each.Days ?? [])]);
   const [rows, more] = useLimit(all, 100);
-  const linkOf = (name: string) => `#/usage?${new URLSearchParams({ month: value?.Month ?? "", stack: name }).toString()}`;
+  const linkOf = (name: string) =>
+    `#/usage?${new URLSearchParams({ month: value?.Month ?? "", stack: name }).toString()}`;
   return (
     <>
-      <PageHead title={stack ? `Usage of ${stack}` : "Usage"} about="Totals for a calendar month in UTC. Space is the most that was measured.">
-        <select aria-label="Month" value={value?.Month} onChange={({ currentTarget }) => setParams({ month: currentTarget.value }, "step")}>
-          {value?.Months.map((month) => <option key={month}>{month}</option>)}
+      <PageHead
+        title={stack ? `Usage of ${stack}` : "Usage"}
+        about="Totals for a calendar month in UTC. Space is the most that was measured."
+      >
+        <select
+          aria-label="Month"
+          value={value?.Month}
+          onChange={({ currentTarget }) => setParams({ month: currentTarget.value }, "step")}
+        >
+          {value?.Months.map((month) => (
+            <option key={month}>{month}</option>
+          ))}
         </select>
       </PageHead>
       <Failure text={error} />
@@ -43,7 +53,9 @@ export function UsagePage() {
           <tbody>
             {rows.map((row) => (
               <tr>
-                <td class="clip">{"Stack" in row && !stack ? <a href={linkOf(String(row.Stack))}>{String(row.Stack)}</a> : row.Period}</td>
+                <td class="clip">
+                  {"Stack" in row && !stack ? <a href={linkOf(String(row.Stack))}>{String(row.Stack)}</a> : row.Period}
+                </td>
                 <Figures of={row} />
               </tr>
             ))}
