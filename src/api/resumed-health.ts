@@ -85,7 +85,8 @@ async function afterPause(text: string, modules: Modules): Promise<string> {
   const endMs = clock.monotonic() + pauseMsMax + inspectMs;
   while (node.lastPause?.(Id)?.isOver === false && clock.monotonic() < endMs) await sleep(clock, pollMs);
   // The pause may also have ended since the engine's response.
-  const { State } = (node.lastPause?.(Id) && Id !== "" && (await inspect(Id, modules))) || {};
+  if (Id === "" || !node.lastPause?.(Id)) return text;
+  const { State } = (await inspect(Id, modules)) ?? {};
   if (!State?.Running || State.Paused) return text;
   return text.replace('"Paused":true', '"Paused":false').replace('"Status":"paused"', '"Status":"running"');
 }
@@ -94,14 +95,15 @@ async function afterPause(text: string, modules: Modules): Promise<string> {
 function isOnlyResumed({ Id = "", Config, State = {} }: Inspected, { node }: Modules): boolean {
   const { Status, FailingStreak = 0, Log } = State.Health ?? {};
   const pause = State.Running && Status === "unhealthy" ? node.lastPause?.(Id) : undefined;
-  if (pause === undefined || (State.Paused && pause.isOver)) return false;
+  if (pause === undefined) return false;
+  const isPausedByOther = State.Paused && pause.isOver;
+  if (isPausedByOther) return false;
   const checks = Log ?? [];
   const starts = [State.StartedAt, ...checks.map(({ Start }) => Start)].map((time) => Date.parse(time ?? ""));
-  return (
-    FailingStreak < (Config?.Healthcheck?.Retries || retriesDefault) &&
-    checks.some(({ ExitCode }) => ExitCode === 0) &&
-    starts.every((ms) => ms <= pause.atMs)
-  );
+  const wasHealthy =
+    FailingStreak < (Config?.Healthcheck?.Retries || retriesDefault) && checks.some(({ ExitCode }) => ExitCode === 0);
+  const hasNoNewsSince = starts.every((ms) => ms <= pause.atMs);
+  return wasHealthy && hasNoNewsSince;
 }
 
 const healthy = (status: string): string => status.replace("unhealthy", "healthy");

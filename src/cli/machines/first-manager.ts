@@ -31,7 +31,8 @@ export async function prepareFirstManager(
 ): Promise<void> {
   io.stdout.write(`${machine.name}: checking the host\n`);
   const plan = await planHost(machine, flags, new Releases(flags.release, io));
-  const skipsChecks = (plan.daemon.step === "none" && (await isMember())) || flags["skip-checks"];
+  const isInSwarm = plan.daemon.step === "none" && (await isMember());
+  const skipsChecks = isInSwarm || flags["skip-checks"];
   await provision([plan], async () => (skipsChecks ? [] : findProblems(machine, request, io)), io);
   await grantAccess(machine, io);
 }
@@ -48,6 +49,7 @@ async function findProblems(machine: Machine, request: Addresses, io: Io): Promi
 
 /** Skep's socket belongs to the group docker. Membership gives no more power than sudo without a password. */
 async function grantAccess(machine: Machine, io: Io): Promise<void> {
+  // Prints the user's name unless that user can write the socket, or is in the group already.
   const outsider = '[ -w /run/skep/skep.sock ] || id -Gn "$(id -un)" | tr " " "\\n" | grep -qx docker || id -un';
   const user = (await machine.run(["sh", "-c", outsider])).stdout.trim();
   if (user === "" || user === "root") return;
@@ -59,10 +61,11 @@ async function grantAccess(machine: Machine, io: Io): Promise<void> {
 export async function findAddress({ ssh }: Machine, request: Addresses, io: Io) {
   const reached = ssh && (await sshAddressOf(ssh, io));
   const hostOf = (address = "") => splitHostPort(address, 0)?.host;
-  const isOpen = !request.AdvertiseAddr && hostOf(request.ListenAddr) === hostOf(defaultListenAddr);
+  const mayChoose = !request.AdvertiseAddr && hostOf(request.ListenAddr) === hostOf(defaultListenAddr);
+  const isReachedByIpv4 = reached !== undefined && !isIpv6(reached);
   return {
     /** Undefined: the daemon chooses, because it listens on one address only, or ssh used IPv6 and it may also have IPv4. */
-    advertised: isOpen && reached !== undefined && !isIpv6(reached) ? reached : undefined,
+    advertised: mayChoose && isReachedByIpv4 ? reached : undefined,
     forSites: (nodeAddr: string): string => (reached !== undefined && isPrivateAddress(nodeAddr) ? reached : nodeAddr),
   };
 }
@@ -80,7 +83,8 @@ export async function saveHost(url: string, when: "always" | "if none is saved" 
   const file = savedHostFile(io.env);
   const former = await readSavedHost(io);
   try {
-    if (when === "always" || (when === "if none is saved" && !(await io.exists(file)))) {
+    const isFirst = when === "if none is saved" && !(await io.exists(file));
+    if (when === "always" || isFirst) {
       await mkdir(dirname(file), { recursive: true });
       await io.writeSecretFile(file, singleChunk(Buffer.from(`${url}\n`)));
     }

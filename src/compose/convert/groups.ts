@@ -42,11 +42,13 @@ export function withGroups(
   const byName = new Map(services.map((service) => [service.name, service]));
   /** A sidecar goes with its owner, and a `pre_start` step with its service. */
   const leaderOf = (service: StackService): StackService => {
+    // The loop also visits the services that it adds, and ends at one that follows no other.
     const chain = new Set([service]);
     for (const each of chain) chain.add(byName.get(each.precedes?.service ?? ownerOf(each) ?? "") ?? each);
     return [...chain].at(-1) ?? service;
   };
   const eligible = services.filter((service) => mayJoin(leaderOf(service).spec));
+  // Each *tie* lists services that must share a node.
   const ties = [
     ...usersOfSharedData(eligible, projectDirectories),
     ...eligible.map((service) => [service, ...sourcesOf(service).flatMap((name) => byName.get(name) ?? [])]),
@@ -62,12 +64,13 @@ export function withGroups(
   return services.map((service) => {
     const name = groupOf(service);
     if (ownerOf(service) !== undefined) return { ...service, group: name };
-    const all = (name === undefined && service.precedes ? [] : (members.get(name ?? service) ?? [])).flatMap((other) =>
-      other === service || other.precedes ? [] : (needs.getOrInsertComputed(other, () => needsOf(other)) ?? []),
-    );
+    const group = members.get(name ?? service) ?? [];
+    const isLoneStep = name === undefined && service.precedes !== undefined;
+    const others = isLoneStep ? [] : group.filter((other) => other !== service && !other.precedes);
+    const all = others.flatMap((other) => needs.getOrInsertComputed(other, () => needsOf(other)) ?? []);
     const expected = all.slice(0, expectedMembersMax);
     if (all.length > expected.length) warn(service, tooManyText(`${expectedMembersMax} other members`));
-    const isMember = (members.get(name ?? service)?.length ?? 0) > 1;
+    const isMember = group.length > 1;
     if (isMember && !isJob(service.spec) && hostPortsOf(service.spec).length > expectedPortsMax)
       warn(service, tooManyText(`${expectedPortsMax} host ports of this service`));
     const Labels = {
@@ -116,8 +119,8 @@ function mayJoin(spec: ServiceSpec): boolean {
 /**
  * The services that mount each volume or directory that one of them writes.
  *
- * A directory or an external volume may exist on several nodes, as on NFS, so its users may be meant
- * to run apart. Outside the project it counts only if a user also shares something else with other services. Otherwise its home
+ * A directory or an external volume may exist on several nodes, as on NFS, so its users may be meant to run apart.
+ * Outside the project it counts only if a user also shares something else with other services. Otherwise its home
  * brings the users together, if it turns out to be local.
  */
 function usersOfSharedData(
@@ -140,22 +143,17 @@ function usersOfSharedData(
   return shared
     .filter(({ source, isOwnVolume, users }) => {
       if (isOwnVolume) return true;
-      return (
-        !areKeptApart([...users].map(({ spec }) => spec)) &&
-        (projectDirectories.has(source) || shared.some((other) => overlaps(users, other.users)))
-      );
+      if (areKeptApart([...users].map(({ spec }) => spec))) return false;
+      return projectDirectories.has(source) || shared.some((other) => overlaps(users, other.users));
     })
     .map(({ users }) => [...users]);
 }
 
 function mayBeLocal({ Type, Source = "", VolumeOptions }: Mount): boolean {
   const { Name = "", Options } = VolumeOptions?.DriverConfig ?? {};
-  return (
-    (Type === "bind" || Type === "volume") &&
-    isDataSource(Source) &&
-    !Source.includes("{{") &&
-    isLocalVolume(Name, Options ?? {})
-  );
+  if (Type !== "bind" && Type !== "volume") return false;
+  const isTemplate = Source.includes("{{");
+  return isDataSource(Source) && !isTemplate && isLocalVolume(Name, Options ?? {});
 }
 
 /** Merges the ties. A group takes the label that one of its members has, or else the name of its first member. */
@@ -203,9 +201,6 @@ function ownerOf({ spec }: StackService): string | undefined {
 }
 
 function sourcesOf({ spec }: StackService): readonly string[] {
-  return (
-    volumesFrom
-      .parse(spec.TaskTemplate.ContainerSpec?.Labels?.[volumesFrom.name] ?? "")
-      ?.map(({ service }) => service) ?? []
-  );
+  const label = spec.TaskTemplate.ContainerSpec?.Labels?.[volumesFrom.name] ?? "";
+  return volumesFrom.parse(label)?.map(({ service }) => service) ?? [];
 }

@@ -22,9 +22,9 @@ export interface Group {
 export function allocationGroupOf(view: View, task: Task): Group {
   const replaces = replacedIdOf(task);
   // A short task history may have lost the replaced task already.
-  const isReplacement =
-    (replaces !== "" && view.table("task").get(replaces) === undefined) ||
-    otherTasksInSlot(view, task).some((other) => isOnNode(other) || other.status?.container !== undefined);
+  const isPredecessorGone = replaces !== "" && view.table("task").get(replaces) === undefined;
+  const hadContainer = (other: Task): boolean => isOnNode(other) || other.status?.container !== undefined;
+  const isReplacement = isPredecessorGone || otherTasksInSlot(view, task).some(hadContainer);
   return { key: `${task.serviceId}/${task.revision}/${isReplacement}`, isReplacement };
 }
 
@@ -63,12 +63,17 @@ export class PendingHolders {
    * The task that gives way to a task of this group. Without a group: to a node, a service or a standalone container.
    */
   donorFor(taker?: Group, exceptId?: string): Task | undefined {
-    const mayBePlaced = taker === undefined || !this.#groups.get(taker.key)?.taskIds.some((id) => this.#holds(id));
+    // A group with a pending task that has an address gains nothing from a second one.
+    const lacksAddress = taker === undefined || !this.#groups.get(taker.key)?.taskIds.some((id) => this.#holds(id));
     for (const isReplacement of [false, true]) {
       const outranks = taker === undefined || (taker.isReplacement && !isReplacement);
-      if (!outranks && !(mayBePlaced && taker?.isReplacement === isReplacement)) continue;
+      const mayShare = lacksAddress && taker?.isReplacement === isReplacement;
+      if (!outranks && !mayShare) continue;
+      // A donor of the same rank keeps one address.
+      const kept = outranks ? 0 : 1;
       for (const group of this.#groups.values()) {
-        const donor = group.isReplacement === isReplacement ? this.#last(group, outranks ? 0 : 1, exceptId) : undefined;
+        if (group.isReplacement !== isReplacement) continue;
+        const donor = this.#last(group, kept, exceptId);
         if (donor) return donor;
       }
     }
@@ -80,7 +85,8 @@ export class PendingHolders {
     while (taskIds.length > 0 && !this.#holds(taskIds.at(-1) ?? "")) taskIds.pop();
     for (let at = taskIds.length - 1; at >= kept; at -= 1) {
       const task = this.#view.table("task").get(taskIds[at] ?? "");
-      if (task && task.id !== exceptId && isUnplaced(task) && !this.#endsPredecessor(task)) return task;
+      if (task === undefined || task.id === exceptId) continue;
+      if (isUnplaced(task) && !this.#endsPredecessor(task)) return task;
     }
     return undefined;
   }

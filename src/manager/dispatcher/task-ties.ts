@@ -45,8 +45,9 @@ export function taskTies(view: View, task: Task, spec: ServiceSpec): Pick<TaskAs
 }
 
 /**
- * A new task waits for the sidecars that work in the pods which serve meanwhile. So a sidecar that fails everywhere blocks
- * no update of its owner, and an only task is not kept from its other clients.
+ * The sidecars that must run before a new task gets traffic: those that already work beside another of its service's
+ * tasks. So a sidecar that fails everywhere blocks no update of its owner. A single replica waits only while its old
+ * task still serves, because its clients have no other.
  */
 function awaitedSidecars(view: View, task: Task, spec: ServiceSpec): readonly string[] {
   const sidecars = sidecarsOf(view, spec);
@@ -54,7 +55,8 @@ function awaitedSidecars(view: View, task: Task, spec: ServiceSpec): readonly st
   const node = view.table("node").get(task.nodeId);
   if (sidecars.length === 0 || !service || !node) return [];
   const overlaps = roleOf(task) === "canary" || task.desiredState !== TaskState.READY;
-  if (hasOneSlot(specOf(view, service)) && !(overlaps && servingTaskBeside(view, task))) return [];
+  const hasOldTask = () => overlaps && servingTaskBeside(view, task) !== undefined;
+  if (hasOneSlot(specOf(view, service)) && !hasOldTask()) return [];
   return sidecars
     .filter((sidecar) => task.slot > 0 || satisfiesAll(node, placementConstraints(specOf(view, sidecar))))
     .filter((sidecar) => hasTask(view, sidecar, isServing))
@@ -63,16 +65,15 @@ function awaitedSidecars(view: View, task: Task, spec: ServiceSpec): readonly st
 
 /** Leaves out the services that have no anonymous volume, unless a task may yet report one on this node. */
 function volumeSources(view: View, { nodeId }: Task, spec: ServiceSpec): readonly VolumeSource[] {
+  const mayYetReport = (task: Task): boolean => task.nodeId === nodeId || !isReady(task);
+  const mayHaveVolume = (task: Task): boolean => {
+    if (unnamedVolumesOf(task).length > 0) return true;
+    return isLive(task) && mayYetReport(task);
+  };
   return (volumesFrom.of(spec) ?? []).flatMap(({ service: name, readOnly }) => {
     const source = stackServiceNamed(view, spec, name);
-    const counts =
-      source &&
-      hasTask(
-        view,
-        source,
-        (task) => (isLive(task) && (task.nodeId === nodeId || !isReady(task))) || unnamedVolumesOf(task).length > 0,
-      );
-    return counts ? { serviceId: source.id, serviceName: source.name, readOnly } : [];
+    if (!source || !hasTask(view, source, mayHaveVolume)) return [];
+    return { serviceId: source.id, serviceName: source.name, readOnly };
   });
 }
 

@@ -1,5 +1,6 @@
 // Keeps a crash-looping service from being reported as converged between two crashes. After repeated failures, a task
-// must run longer than its slot's earlier tasks did.
+// must run longer than its slot's earlier tasks did. That time is its *probation*. For example, after restarts that
+// each crashed 20 s after their start, the next one must run for 32 s.
 
 import { millis, sortableMs } from "../../base/index.ts";
 import { type Convergence, stableMs } from "../../docker/index.ts";
@@ -26,7 +27,8 @@ const reportMs = 2000;
 /** Keeps the convergence status at `verifying` while such a task is too young, and says how long it must run. */
 export function withProbation(view: View, service: Service, convergence: Convergence, nowMs: number): Convergence {
   const { State, MonitorLeftMs, Warnings = [] } = convergence;
-  if (MonitorLeftMs === undefined || (State !== "converged" && State !== "verifying")) return convergence;
+  const looksHealthy = State === "converged" || State === "verifying";
+  if (MonitorLeftMs === undefined || !looksHealthy) return convergence;
   const tasks = [...view.table("task").by("service", service.id)];
   if (!tasks.some(hasFailed)) return convergence;
   const current = tasks.filter((task) => isUpToDate(view, task));
@@ -60,7 +62,8 @@ function probationOf(slot: readonly Task[], nowMs: number) {
   }
   const seconds = Math.ceil(Math.min(probationMaxMs, longestMs * lifetimeFactor + reportMs) / 1000);
   const leftMs = Math.round(seconds * 1000 - Math.abs(nowMs - statusAtMs(task)));
-  return seconds * 1000 > stableMs && leftMs > 0 ? { task, seconds, leftMs } : undefined;
+  const exceedsUsualWait = seconds * 1000 > stableMs;
+  return exceedsUsualWait && leftMs > 0 ? { task, seconds, leftMs } : undefined;
 }
 
 function isRestart({ restart }: Task): boolean {

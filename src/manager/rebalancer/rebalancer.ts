@@ -1,5 +1,11 @@
 // The rebalancer's loop. It evaluates the steps under way, and then chooses the next step. It does nothing
 // while no service has a request or rebalances automatically.
+//
+// A *step* moves one task to another node. For example, h3 joins, and `web` has `skep.rebalance=auto`:
+//
+// 1. `#choose` finds that h3 has not been stable for a minute, and sets the time for the next *choice*.
+// 2. That choice begins a step, which is stored in the service's row. The orchestrator starts and stops its tasks.
+// 3. `#advance` ends the step once the new task has run. The next choice follows, until no move is an improvement.
 
 import type { Node, Service } from "../../gen/skep/v1/objects.ts";
 import {
@@ -69,13 +75,14 @@ export class Rebalancer extends LeaderLoop<LoopModules> {
     if (table === "node") this.#noteNode(id, row);
     else if (table === "service") {
       this.#noteService(id);
-      if (row?.rebalance?.isRequested && !previous?.rebalance?.isRequested && this.#steps.size === 0)
-        this.#notBeforeMs = 0;
+      const isNewRequest = row?.rebalance?.isRequested && !previous?.rebalance?.isRequested;
+      if (isNewRequest && this.#steps.size === 0) this.#notBeforeMs = 0;
     } else if (table === "cluster" && row?.spec?.rebalance !== previous?.spec?.rebalance) {
       for (const service of this.modules.store.table("service").all()) this.#noteService(service.id);
     } else if (table === "task") {
-      if (row === undefined || (previous && stateOf(row) === stateOf(previous) && isWanted(row) === isWanted(previous)))
-        return;
+      if (row === undefined) return;
+      const isUnchanged = previous && stateOf(row) === stateOf(previous) && isWanted(row) === isWanted(previous);
+      if (isUnchanged) return;
       const known = this.#services.get(row.serviceId);
       if (known !== undefined && !this.#steps.has(row.serviceId) && isWanted(row)) known.changedAtMs = this.#nowMs;
     }
@@ -115,7 +122,8 @@ export class Rebalancer extends LeaderLoop<LoopModules> {
     const { store } = this.modules;
     const spec = specOf(store, service);
     if (replicasOf(spec) === undefined) return false;
-    return isRebalancedAutomatically(spec, store.cluster) || (this.#hasZones && followsData(store, spec));
+    if (isRebalancedAutomatically(spec, store.cluster)) return true;
+    return this.#hasZones && followsData(store, spec);
   }
 
   async #advance(id: string): Promise<void> {
@@ -155,7 +163,8 @@ export class Rebalancer extends LeaderLoop<LoopModules> {
     await view.turns.run(work(), signal);
     const tookMs = this.#nowMs - nowMs;
     await this.#carryOut(choice);
-    const factor = choice.begin || busy.size > 0 || choice.endedRequests ? pauseFactors.busy : pauseFactors.resting;
+    const isBusy = choice.begin || busy.size > 0 || choice.endedRequests;
+    const factor = isBusy ? pauseFactors.busy : pauseFactors.resting;
     this.#notBeforeMs = this.#nowMs + Math.max(paceMs, factor * tookMs);
     const failures = [...this.#services.values()].flatMap(({ failedAtMs }) => failedAtMs ?? []);
     const againAtMs = choice.begin ? 0 : nowMs + (choice.againInMs ?? Number.POSITIVE_INFINITY);
@@ -180,8 +189,10 @@ export class Rebalancer extends LeaderLoop<LoopModules> {
 
   async #forgetFailures(): Promise<void> {
     const over = [...this.#services].filter(([id, { failedAtMs }]) => {
-      const service = failedAtMs === undefined ? undefined : this.modules.store.table("service").get(id);
-      return service && (this.#nowMs >= (failedAtMs ?? 0) + failureMs || !this.#isAutomatic(service));
+      if (failedAtMs === undefined) return false;
+      const service = this.modules.store.table("service").get(id);
+      if (service === undefined) return false;
+      return this.#nowMs >= failedAtMs + failureMs || !this.#isAutomatic(service);
     });
     await this.#write(
       over.map(([id]) => id),

@@ -1,4 +1,5 @@
-// Decides which nodes and services of an upgraded swarm must wait for a safeguard. Pure.
+// Decides which nodes and services of an upgraded swarm must wait for a *safeguard*: a safer default that could cut
+// their traffic or stop their tasks. Until then, each is an *exception*, and keeps the earlier value. Pure.
 //
 // - The exceptions are listed once, in the write that raises the format to 11. Afterwards the lists only shrink. So a new
 //   swarm, node or service is never an exception, and a safeguard that has applied stays.
@@ -77,7 +78,9 @@ function mayNeedFallback(view: View, nodes: readonly Node[], evidence: Evidence)
   const needy = peers.filter((own) => {
     const paths = new Map(evidence.pathsOf(own.node)?.map((path) => [path.host, path]));
     // Nodes with one host have no path to each other. One of them has joined again.
-    const others = peers.filter(({ host, isPrivate }) => host !== own.host && !(isPrivate && own.isPrivate));
+    const others = peers
+      .filter(({ host }) => host !== own.host)
+      .filter(({ isPrivate }) => !isPrivate || !own.isPrivate);
     return others.some(
       ({ node, host, networkIds }) => !usesTunnel(paths.get(host), node) && !networkIds.isDisjointFrom(own.networkIds),
     );
@@ -87,7 +90,9 @@ function mayNeedFallback(view: View, nodes: readonly Node[], evidence: Evidence)
 
 /** A path that only waits for its first handshake is listed as encrypted too. So a peer that is up must have answered. */
 function usesTunnel(path: NodePath | undefined, peer: Node): boolean {
-  return path?.isEncrypted === true && (isDown(peer) || (!path.isLost && path.roundTripMs !== undefined));
+  if (!path?.isEncrypted) return false;
+  const hasAnswered = !path.isLost && path.roundTripMs !== undefined;
+  return hasAnswered || isDown(peer);
 }
 
 /** Whether `follow` would stop a task to move its data, or would keep it from starting where it can start now. */
@@ -100,7 +105,8 @@ function mayLeaveData(view: View, name: string): boolean {
       if (home === "") return false;
       const node = view.table("node").get(home);
       const mayStay = node !== undefined && !isDown(node) && satisfiesAll(node, constraints);
-      return !mayStay || (task.nodeId !== "" && task.nodeId !== home);
+      const isElsewhere = task.nodeId !== "" && task.nodeId !== home;
+      return !mayStay || isElsewhere;
     }),
   );
 }

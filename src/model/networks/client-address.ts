@@ -37,7 +37,9 @@ export function publicPortsOf(spec: ServiceSpec): readonly PortConfig[] {
 
 /** Whether `own` is published at every address of `port`, with the same protocol. */
 export function isAsOpen(own: PortConfig, port: PortConfig): boolean {
-  return own.protocol === port.protocol && ((own.hostIp || "0.0.0.0") === "0.0.0.0" || own.hostIp === port.hostIp);
+  if (own.protocol !== port.protocol) return false;
+  const isOnAllAddresses = !own.hostIp || own.hostIp === "0.0.0.0";
+  return isOnAllAddresses || own.hostIp === port.hostIp;
 }
 
 export function isLoopbackOnly(hostIp = ""): boolean {
@@ -59,6 +61,10 @@ export interface RouteCandidate {
  * Sorts a container's networks as the engine does. The first network gets the default route, unless it is internal.
  */
 export function byDefaultRoute(a: RouteCandidate, b: RouteCandidate): number {
-  const rank = ({ internal, subnet6 }: RouteCandidate): number => (internal ? 2 : subnet6 ? 0 : 1);
+  // Networks with IPv6 come first, and internal ones last.
+  const rank = ({ internal, subnet6 }: RouteCandidate): number => {
+    if (internal) return 2;
+    return subnet6 ? 0 : 1;
+  };
   return rank(a) - rank(b) || (a.name < b.name ? -1 : 1);
 }

@@ -23,7 +23,8 @@ export function isPartOfScaleUp(
 }
 
 function onlyAddsBackends(part: NetworkPart, network: NetworkRows | undefined): boolean {
-  if (!network || part.gone || part.whole || part.head || part.removed.length > 0) return false;
+  const changesNetwork = part.gone || part.whole || part.head;
+  if (!network || changesNetwork || part.removed.length > 0) return false;
   const started: NetworkEndpoint[] = [];
   for (const bytes of part.rows) {
     const { row } = NetworkRow.decode(bytes);
@@ -31,9 +32,11 @@ function onlyAddsBackends(part: NetworkPart, network: NetworkRows | undefined): 
     started.push(row.value);
   }
   const { index } = network;
-  return [...Map.groupBy(started, ({ serviceId }) => serviceId)].every(
-    ([id, { length }]) => id !== "" && index.isReachable(id) && index.idleCount(id) > length && !hasSite(network, id),
-  );
+  return [...Map.groupBy(started, ({ serviceId }) => serviceId)].every(([id, endpoints]) => {
+    if (id === "" || !index.isReachable(id)) return false;
+    const expectsMore = index.idleCount(id) > endpoints.length;
+    return expectsMore && !hasSite(network, id);
+  });
 }
 
 /** The names may differ, because they include the container's ID. Only the name server uses them. */

@@ -48,16 +48,18 @@ export function roleOf(use: { isRoot: boolean; isJob: boolean; writes: boolean }
 /** The files follow their service to a new user. Another service must outrank it, so a restart changes nothing. */
 export function nextOwner(owner: User, user: User): User {
   if (outranks(user, owner)) return user;
-  const succeeds = user.service === owner.service || (user.role === owner.role && isSameOwner(owner, user));
+  const isEquivalent = user.role === owner.role && isSameOwner(owner, user);
+  const succeeds = user.service === owner.service || isEquivalent;
   if (!succeeds || user.service === "") return owner;
   if (user.seniority === owner.seniority) return user;
+  // A successor inherits the seniority, so that a restart does not lose the files to another service.
   const { seniority: _, ...successor } = user;
   return owner.seniority === undefined ? successor : { ...successor, seniority: owner.seniority };
 }
 
 export function outranks(user: User, other: User): boolean {
   const lead = roles.indexOf(user.role) - roles.indexOf(other.role);
-  return lead > 0 || (lead === 0 && isSenior(user, other));
+  return lead === 0 ? isSenior(user, other) : lead > 0;
 }
 
 /** Whether the task was created first. A later task takes a directory only from a claim with `leastSeniority`. */

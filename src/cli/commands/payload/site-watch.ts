@@ -53,12 +53,14 @@ export async function watchSites(
 
 /** A swarm must stay usable while a host is off, so `unconfirmed` is not a failure. */
 function isFailing({ State, Fault }: SiteRoute): boolean {
-  return (State === "failed" || State === "degraded") && Fault?.Kind !== "unconfirmed";
+  const isBroken = State === "failed" || State === "degraded";
+  return isBroken && Fault?.Kind !== "unconfirmed";
 }
 
-/** A site can fail although only its database has the new version. */
+/** Adds the other services of their stacks, because a site can fail although only its database has the new version. */
 function withStacks(ids: ReadonlySet<string>, services: readonly Service[]): ReadonlySet<string> {
   const stackOf = ({ Spec }: Service) => Spec.Labels?.[stackLabel];
-  const stacks = new Set(services.flatMap((each) => (ids.has(each.ID) && stackOf(each)) || []));
-  return new Set([...ids, ...services.flatMap((each) => (stacks.has(stackOf(each) ?? "") ? each.ID : []))]);
+  const stacks = new Set(services.filter(({ ID }) => ids.has(ID)).flatMap((each) => stackOf(each) || []));
+  const neighbours = services.filter((each) => stacks.has(stackOf(each) ?? ""));
+  return new Set([...ids, ...neighbours.map(({ ID }) => ID)]);
 }

@@ -43,13 +43,14 @@ export async function handOverUsage(
   const isInReach = (): boolean => {
     const status = managerStatuses.all().get(node.id);
     const isReady = view.table("node").get(node.id)?.status?.state === NodeState.READY;
-    return (
-      status !== undefined && !status.isLearner && (status.leader || (status.reachability === "reachable" && isReady))
-    );
+    if (status === undefined || status.isLearner) return false;
+    if (status.leader) return true;
+    return isReady && status.reachability === "reachable";
   };
   const managers = [...view.table("node").by("manager", anyManager)];
   const staying = managers.filter((each) => each.id !== node.id && isDesiredManager(each));
-  if ((await handOver?.(node.id, staying, isInReach)) !== false) return;
+  const isHandedOver = (await handOver?.(node.id, staying, isInReach)) ?? true;
+  if (isHandedOver) return;
   throw rpcError(
     "FailedPrecondition",
     `${nodeName(node)} may be the only manager with the usage history: try again in a minute, and check that another manager is ready and has free disk space`,

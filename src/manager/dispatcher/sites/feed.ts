@@ -72,7 +72,7 @@ export class SiteFeed implements ProxyFacts {
   note(changes: readonly RowChange[]): boolean {
     this.#catchUp();
     for (const { table, id, row } of changes)
-      if (row === undefined && (table === "service" || table === "node")) this.requests.forget(id);
+      if (row === undefined && ["service", "node"].includes(table)) this.requests.forget(id);
     const isTouched = changes.some((change) => this.#concernsSites(change));
     this.#isStale ||= isTouched;
     return isTouched;
@@ -90,7 +90,8 @@ export class SiteFeed implements ProxyFacts {
   absentNodes(): readonly AbsentProxy[] {
     return [...this.#view.table("node").all()].flatMap((node): AbsentProxy | [] => {
       if (runsProxy(this.#view, node)) return isUp(node) ? [] : { node, cause: "silent" };
-      return isProxyOff(node) || node.status?.state !== NodeState.READY ? [] : { node, cause: "unable" };
+      const shouldServe = !isProxyOff(node) && node.status?.state === NodeState.READY;
+      return shouldServe ? { node, cause: "unable" } : [];
     });
   }
 
@@ -121,16 +122,17 @@ export class SiteFeed implements ProxyFacts {
       const siteFault = report && Object.hasOwn(report.siteFaults, name) ? report.siteFaults[name] : undefined;
       const fault = report?.fault || siteFault;
       if (fault) return { node, state: "failed", fault };
-      const has = served?.sites.get(name);
-      if (!served || !has || !site || served.settings.acmeThumbprint !== config.settings.acmeThumbprint)
-        return { node, state: "waiting", fault: "" };
+      const servedSite = served?.sites.get(name);
+      const answersChallenges =
+        served !== undefined && served.settings.acmeThumbprint === config.settings.acmeThumbprint;
+      if (!answersChallenges || !servedSite || !site) return { node, state: "waiting", fault: "" };
       const { certificateId: id } = site;
       const hasRules = site.routes.every(({ serviceId }) =>
         deepEqual(served.rules.get(serviceId), config.rules.get(serviceId)),
       );
       const isNewest =
-        hasRules && deepEqual(has, site) && deepEqual(served.certificates.get(id), config.certificates.get(id));
-      const route = has.routes.find((each) => each.path === path);
+        hasRules && deepEqual(servedSite, site) && deepEqual(served.certificates.get(id), config.certificates.get(id));
+      const route = servedSite.routes.find((each) => each.path === path);
       return { node, state: isNewest ? "serving" : "stale", fault: "", reach: route && set?.reachOf(route.port) };
     });
   }
@@ -139,8 +141,9 @@ export class SiteFeed implements ProxyFacts {
   confirmations(name: string): { readonly serving: number; readonly waiting: number } {
     const working = this.statesOf(name).filter(({ node }) => this.faultOf(node.id) === "");
     const isNeeded = needsChallenges(this.#view, name);
-    const passes = (node: Node) => this.#setOf(node.id)?.served?.sites.get(name)?.passesChallenges;
-    const waiting = working.filter(({ node, state }) => state === "waiting" || (isNeeded && passes(node))).length;
+    // Such a proxy still forwards the challenges to the application.
+    const forwards = (node: Node) => isNeeded && this.#setOf(node.id)?.served?.sites.get(name)?.passesChallenges;
+    const waiting = working.filter(({ node, state }) => state === "waiting" || forwards(node)).length;
     return { serving: working.length - waiting, waiting };
   }
 
@@ -167,10 +170,11 @@ export class SiteFeed implements ProxyFacts {
   }
 
   #serviceChanged(row: Service | undefined, previous: Service | undefined): boolean {
-    const hasSites = (service: Service | undefined): boolean =>
-      service !== undefined &&
-      (internalPortsOf(service) ??
-        this.#view.table("revision").get(revisionId(service.id, service.revision))?.spec?.sites) !== undefined;
+    const hasSites = (service: Service | undefined): boolean => {
+      if (service === undefined) return false;
+      const revision = this.#view.table("revision").get(revisionId(service.id, service.revision));
+      return (internalPortsOf(service) ?? revision?.spec?.sites) !== undefined;
+    };
     if (!hasSites(row) && !hasSites(previous)) return row === undefined && this.#config !== emptyConfig;
     const parts = (service: Service | undefined) => {
       const { revision, rolledBack, updateStatus, stoppedAt, autoscaledReplicas } = service ?? {};
@@ -189,10 +193,12 @@ export class SiteFeed implements ProxyFacts {
 
 /** A node with an unusable disk takes no new tasks, but its proxy has all its files in memory. */
 function isUp(node: Node): boolean {
-  return node.status?.state !== NodeState.DOWN && (!node.status?.suspended || diskFaultOf(node) !== undefined);
+  if (node.status?.state === NodeState.DOWN) return false;
+  return !node.status?.suspended || diskFaultOf(node) !== undefined;
 }
 
 function runsProxy(view: View, node: Node): boolean {
   const ingress = ingressOf(view);
-  return !isProxyOff(node) && nodeLevel(node) > 0 && !(ingress && networkUnsupportedReason(node, ingress));
+  if (isProxyOff(node) || nodeLevel(node) <= 0) return false;
+  return !ingress || !networkUnsupportedReason(node, ingress);
 }

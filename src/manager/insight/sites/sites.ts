@@ -137,8 +137,9 @@ export class SiteEvaluator {
     ].filter((each) => each !== undefined);
     const worst = byUrgency.flatMap((state) => assessments.filter(({ State }) => State === state))[0];
     // Without tasks, no node can connect.
+    const excusesReach = worst?.Fault?.Kind === "tasks";
     const isServing = ({ state, reach }: ProxyState): boolean =>
-      state === "serving" && (reach === undefined || worst?.Fault?.Kind === "tasks");
+      state === "serving" && (excusesReach || reach === undefined);
     const recent = redirectTo === undefined ? this.#proxies?.requests.recentOf(service.id) : undefined;
     return {
       Name: name,
@@ -192,9 +193,8 @@ export class SiteEvaluator {
   #signInAssessment(claim: ServiceClaim): Assessment | undefined {
     const address = parseSignIn(this.protection.signInOf(claim.service, claim) ?? "");
     const signIn = address && routeFor(this.#allSites.get(address.name)?.claims ?? [], address.path);
-    const [{ State, Fault } = {}] = (signIn ? this.#serviceAssessments(signIn.service, []) : []).flatMap(
-      (each) => each ?? [],
-    );
+    const assessments = signIn ? this.#serviceAssessments(signIn.service, []) : [];
+    const { State, Fault } = assessments.find((each) => each !== undefined) ?? {};
     if (Fault?.Kind !== "tasks") return undefined;
     const reason = `its sign-in service ${signIn?.service.name} is not running`;
     return fault(State === "pending" ? State : "failed", "sign-in", reason, Fault.Remedy);
@@ -202,14 +202,12 @@ export class SiteEvaluator {
 
   /** Whether a task is on its first try, and nothing holds it up. */
   #isStarting(service: Service): boolean {
-    const isOnItsWay = (task: Task): boolean =>
-      isActive(task) &&
-      stateOf(task) < TaskState.RUNNING &&
-      !task.wait &&
-      !task.restart?.backoffMs &&
-      !task.status?.container?.health &&
-      this.#view.table("node").get(task.nodeId)?.status?.state !== NodeState.DOWN &&
-      this.#nowMs - statusAtMs(task) < stallLimitMs;
+    const isHeldUp = ({ wait, restart, status }: Task) => wait || restart?.backoffMs || status?.container?.health;
+    const isOnItsWay = (task: Task): boolean => {
+      if (!isActive(task) || stateOf(task) >= TaskState.RUNNING || isHeldUp(task)) return false;
+      const isNodeDown = this.#view.table("node").get(task.nodeId)?.status?.state === NodeState.DOWN;
+      return !isNodeDown && this.#nowMs - statusAtMs(task) < stallLimitMs;
+    };
     if (isStaged(service) || closedRouteOf(this.#view, service, this.#nowMs)?.isOverdue) return false;
     return [...this.#view.table("task").by("service", service.id)].some(isOnItsWay);
   }
@@ -253,7 +251,8 @@ function conflictOf({ claims }: Site, claim: ServiceClaim): Assessment | undefin
 }
 
 function certificateAssessment({ status, failure, isRetried, delay }: CertificateState): Assessment | undefined {
-  if (status === "pending" || (status === "expired" && isRetried))
+  const isBeingRenewed = status === "expired" && isRetried;
+  if (status === "pending" || isBeingRenewed)
     return fault("pending", "wait", `waiting for its certificate${delay ? `: ${delay.reason}` : ""}`, delay?.remedy);
   if (status !== "failed" && status !== "expired") return undefined;
   const state = status === "failed" ? "it has no certificate" : "its certificate has expired";
@@ -295,9 +294,9 @@ function reachAssessment(
   homes: readonly Node[],
   isNew: boolean,
 ): Assessment | undefined {
-  const cut = states.filter(
-    ({ node, reach }) => (reach === "unreachable" && !isNew) || homes.every((home) => hasLostPath(node, home)),
-  );
+  const hasNoPath = ({ node }: ProxyState): boolean => homes.every((home) => hasLostPath(node, home));
+  const cannotConnect = ({ reach }: ProxyState): boolean => reach === "unreachable" && !isNew;
+  const cut = states.filter((state) => cannotConnect(state) || hasNoPath(state));
   if (cut[0] !== undefined) {
     const reason = `the proxy on ${namesOf(cut)} cannot connect to the tasks of ${service}`;
     const remedy = `'skep doctor' on ${nodeName(cut[0].node)}, and 'skep service logs ${service}'`;

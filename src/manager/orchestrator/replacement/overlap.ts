@@ -36,7 +36,7 @@ import { type RuleDecision, stop, wait } from "./rule-decision.ts";
 /**
  * Capacity that another slot frees sends this slot no event, so a candidate without a node looks again after this time.
  */
-const roomRecheckMs = 1_000;
+const capacityRecheckMs = 1_000;
 
 /** Whether another task claims the slot. One that waits to leave a drained node with its directory does not. */
 export function hasCompetitor(context: ServiceContext, task: Task, slot: readonly Task[]): boolean {
@@ -52,12 +52,12 @@ export function decideOverlap(context: ServiceContext, _task: Task, slot: readon
   const keep = (kept: Task): RuleDecision => stop(...competitors.filter((task) => task !== kept));
   // A paused update makes old tasks too, such as the candidate of a drain that has ended.
   const areAllOld = isHalted(context) && live.every((task) => isTaskDirty(context, task) && mayStay(context, task));
-  if (live.length > 1 && (areAllOld || !isSlotStartFirst(context, slot)))
-    return keep(live.reduce((best, task) => preferredTask(context, best, task)));
+  const mustChoose = () => areAllOld || !isSlotStartFirst(context, slot);
+  if (live.length > 1 && mustChoose()) return keep(live.reduce((best, task) => preferredTask(context, best, task)));
   const ready = live.find(
     (task) => isReady(task) && isCurrentAndMayStay(context, task) && !isGivenUp(context, task, slot),
   );
-  if (ready === undefined) return makeRoom(context, live);
+  if (ready === undefined) return freeCapacity(context, live);
   const requeueAfterMs = probationLeftMs(context, ready, live);
   return requeueAfterMs > 0 ? { kind: "wait", requeueAfterMs } : keep(ready);
 }
@@ -70,14 +70,14 @@ function probationLeftMs(context: ServiceContext, candidate: Task, live: readonl
 }
 
 /** Stops the old task if its candidate needs its capacity, unless the user asked for start-first. */
-function makeRoom(context: ServiceContext, live: readonly Task[]): RuleDecision {
+function freeCapacity(context: ServiceContext, live: readonly Task[]): RuleDecision {
   const { service, spec } = context;
-  if (!isUpdating(service) || isHalted(context) || !effectiveUpdateConfig(spec, isRollingBack(service)).isDefaultOrder)
-    return wait;
+  if (!isUpdating(service) || isHalted(context)) return wait;
+  if (!effectiveUpdateConfig(spec, isRollingBack(service)).isDefaultOrder) return wait;
   const candidate = live.find((task) => task.wait?.stage === WaitStage.SCHEDULER && !isTaskDirty(context, task));
   const old = live.find((task) => isTaskDirty(context, task));
   if (candidate === undefined || old === undefined || stateOf(candidate) !== TaskState.PENDING) return wait;
-  if (!context.needsRoomOf(candidate, old)) return { kind: "wait", requeueAfterMs: roomRecheckMs };
+  if (!context.needsRoomOf(candidate, old)) return { kind: "wait", requeueAfterMs: capacityRecheckMs };
   return awaitPull(context, { old, candidate }) ?? stop(old);
 }
 
@@ -92,7 +92,9 @@ function preferredTask(context: ServiceContext, a: Task, b: Task): Task {
   const byCurrency = Number(isCurrentAndMayStay(context, a)) - Number(isCurrentAndMayStay(context, b));
   const isProven = (task: Task): boolean => context.isLastGood(task) && mayStay(context, task);
   const byProof = Number(isProven(a)) - Number(isProven(b));
-  return (byState || byCurrency || byProof || (isYounger(a, b) ? 1 : -1)) > 0 ? a : b;
+  const byAge = isYounger(a, b) ? 1 : -1;
+  const lead = byState || byCurrency || byProof || byAge;
+  return lead > 0 ? a : b;
 }
 
 function isCurrentAndMayStay(context: ServiceContext, task: Task): boolean {

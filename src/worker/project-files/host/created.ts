@@ -1,5 +1,12 @@
 // Creates the missing source directories of bind mounts, and their parents. It remembers which of them no task owns
 // yet, so that a later task gets the owner and the mode that it would have got by starting first.
+//
+// A task *claims* a directory if it needs to own it. For example, `nginx` reads `./www`, and `php` writes it as
+// user 33:
+//
+// 1. `nginx` starts first. The directory is created, and recorded as `unclaimed`.
+// 2. `php` starts and claims it, so user 33 becomes its owner.
+// 3. Another writer takes it over only if its task was created before that of `php`, which is its *seniority*.
 
 import { lstat, opendir } from "node:fs/promises";
 import { dirname, join } from "node:path";
@@ -17,6 +24,7 @@ export const createdMode = 0o755;
 const hostRoot: Owner = { uid: 0, gid: 0 };
 
 interface CreatedRecord {
+  /** The directory's birth time, which tells it from a later one at the same path. */
   readonly birth: string;
   readonly owner: Claimant;
   /** `parent`: no task has mounted it. `unclaimed`: none of its tasks needs to own it. */
@@ -51,8 +59,11 @@ export class CreatedDirectories {
     const use = claims ? "claimed" : "unclaimed";
     const record = await this.unclaimedRecordOf(path, claims ? owner.seniority : undefined);
     if (record === undefined) return this.#create(path, owner, use, writer);
-    if (!claims && writer && !record.writer) await this.#records.write(path, { ...record, use, writer });
-    if (!claims || (writer && writer === record.writer)) return;
+    if (!claims) {
+      if (writer && !record.writer) await this.#records.write(path, { ...record, use, writer });
+      return;
+    }
+    if (writer && writer === record.writer) return;
     await using tree = new Tree(path, owner, () => createdMode);
     await tree.takeFrom(record.owner, sentRootName);
     await tree.flush();
@@ -68,7 +79,8 @@ export class CreatedDirectories {
   /** With `seniority`, the claim of a younger task does not count. */
   async unclaimedRecordOf(path: string, seniority?: string): Promise<CreatedRecord | undefined> {
     const record = await this.#read(path);
-    return record?.use === "claimed" && !isSenior({ seniority }, record.owner) ? undefined : record;
+    const isTaken = record?.use === "claimed" && !isSenior({ seniority }, record.owner);
+    return isTaken ? undefined : record;
   }
 
   /** Whether the directory exists only to hold other mounts. */
@@ -80,14 +92,16 @@ export class CreatedDirectories {
   async isReadParent(path: string, isSynced: (path: string) => Promise<boolean>): Promise<boolean> {
     const record = await this.#read(path);
     const isRead = record?.use === "unclaimed" && !record.writer && !(await onThread("isMissingOrEmpty", path));
-    return (isRead || record?.use === "parent") && this.holdsOnlyMounts(path, isSynced);
+    if (!isRead && record?.use !== "parent") return false;
+    return this.holdsOnlyMounts(path, isSynced);
   }
 
   async holdsOnlyMounts(path: string, isSynced: (path: string) => Promise<boolean>): Promise<boolean> {
     for await (const { name } of await opendir(path)) {
       if (name.startsWith(temporaryPrefix)) continue;
       const child = join(path, name);
-      const isMount = ((await this.#read(child))?.use ?? "parent") !== "parent" || (await isSynced(child));
+      const use = (await this.#read(child))?.use;
+      const isMount = use === "claimed" || use === "unclaimed" || (await isSynced(child));
       if (!isMount && !(await this.isOnlyParent(child, isSynced))) return false;
     }
     return true;
