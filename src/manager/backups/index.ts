@@ -15,7 +15,7 @@
  * B7  A restore point has the data from before its release's first change, or an error. It does not expire while its
  *     release is stored.
  *
- * Start at loop.ts. due.ts, generation.ts and retention.ts decide, volume-run.ts sends the steps to the nodes, and
+ * Start at loop.ts. due.ts, generation.ts and retention.ts decide, volume-run/ sends the steps to the nodes, and
  * check.ts verifies the backups.
  */
 

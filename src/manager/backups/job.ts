@@ -11,7 +11,8 @@ import type { Work } from "./due.ts";
 import { answer, change, recordFailure, recordSuccess, storedText } from "./records.ts";
 import { forgetExpired, type RunContext, saveState } from "./run.ts";
 import { Displaced } from "./target.ts";
-import { type Failure, type Report, VolumeRun } from "./volume-run.ts";
+import type { Failure, Report } from "./volume-run/outcome.ts";
+import { VolumeRun } from "./volume-run/run.ts";
 
 export interface JobModules extends RunContext {
   readonly leadership: AbortSignal;
