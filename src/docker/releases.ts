@@ -136,7 +136,7 @@ export interface StackLockResponse {
 export interface RestorePointRequest {
   /** The services that the deploy sends, if they may be jobs or get a new image. */
   readonly Sent?: readonly {
-    /** Needs only the name, labels, mode, image, command, environment and mounts. */
+    /** Needs only the name, labels, mode, networks, image, command, environment and mounts. */
     readonly Spec: ServiceSpec;
     /** More than a restart. */
     readonly Changed?: boolean;
@@ -149,17 +149,19 @@ export interface RestorePointPlan {
 }
 
 export interface DeployStartResponse {
-  /** The deploy must wait for the `RestorePoints` of this release. 0: a manager is too old to store them. */
-  readonly SavingRelease?: number;
+  /** Absent: the swarm has neither backups nor pools. False: a manager is too old to store restore points. */
+  readonly TakesPoints?: boolean;
 }
 
-export interface DeployStartRequest extends RestorePointRequest {
+export interface DeployStartRequest {
   readonly NoRestorePoint?: boolean;
   /** The services of the Compose file. `Pending`: the deploy will create or update it. */
   readonly Services: readonly {
     readonly Name: string;
     readonly After?: readonly string[];
     readonly Pending?: boolean;
+    /** The tag of its image now names another image. */
+    readonly MovedTag?: boolean;
   }[];
 }
 

@@ -12,6 +12,7 @@ import {
   BackupLoop,
   ClaimCheck,
   DataRollbacks,
+  HeldStarts,
   ImageRestorer,
   KeptBackups,
   measureBackups,
@@ -243,6 +244,7 @@ export class LeaderRuntime {
       reaper: new Reaper(featureOf("reaper")),
       // It carries out the requests of users, so it writes as control.
       releases: new ReleaseLoop(featureOf("control")),
+      heldStarts: new HeldStarts(featureOf("backups")),
       poolPoints: new PoolPointTaker(featureOf("backups")),
       dataRollbacks: new DataRollbacks({ ...featureOf("control"), recovery: this.recovery }),
       previews: new PreviewLoop({

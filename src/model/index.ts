@@ -182,6 +182,7 @@ export {
   restartRecordAfterExit,
 } from "./tasks/restarts.ts";
 export { isSignal } from "./tasks/signals.ts";
+export * from "./tasks/start-hold.ts";
 export * from "./tasks/starting.ts";
 export * from "./tasks/task.ts";
 export { expandContainer, expandSource, type TemplateFacts } from "./tasks/templates.ts";

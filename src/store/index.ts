@@ -47,7 +47,20 @@ export {
   hasUnconfirmedData,
   savesDirectory,
 } from "./backups/plans.ts";
-export { allPoints, changePoints, isDataStep, isOpenPoint, pointStateOf, type StoredPoint } from "./backups/points.ts";
+export {
+  allPoints,
+  changePoints,
+  isDataStep,
+  isOpenPoint,
+  type OwnedPoint,
+  type PointPhase,
+  pointOwnerOf,
+  pointStateOf,
+  pointsIn,
+  pointsOf,
+  putPoints,
+  type StoredPoint,
+} from "./backups/points.ts";
 export { type AccountBinding, accountBindingOf, checkAccountBinding } from "./certificates/binding.ts";
 export { type CertificateBundle, coversName, type NamedBundle, readCertificateBundle } from "./certificates/bundle.ts";
 export {

@@ -11,11 +11,19 @@ import { SimCluster, type SimClusterOptions } from "../simulator/cluster/index.t
 export interface Version {
   readonly db?: number;
   readonly web?: number;
+  /** It shares no network with the data. */
+  readonly cache?: number;
   readonly migration?: string;
   readonly dbLabels?: string;
 }
 
-export const composeFile = ({ db = 1, web = 1, migration = "sleep 1", dbLabels = "" }: Version) => `name: shop
+export const composeFile = ({
+  db = 1,
+  web = 1,
+  cache = 1,
+  migration = "sleep 1",
+  dbLabels = "",
+}: Version) => `name: shop
 services:
   db:
     image: db:${db}
@@ -24,11 +32,14 @@ services:
   files:
     image: files:1
     volumes: [uploads:/data]
+    networks: [storage]
     deploy: {placement: {constraints: [node.hostname==w2]}}
+  cache: {image: "cache:${cache}", networks: [apart]}
   web:
     image: web:${web}
     depends_on: [db]
     ${migration && `pre_start: [{command: '${migration}'}]`}
+networks: {storage: , apart: }
 volumes: {rows: , uploads: }
 `;
 
@@ -46,14 +57,15 @@ export async function startShop({
     const directory = diskOf(volume)?.directoryOf(volume) ?? expect.unreachable(`no volume ${volume}`);
     directory.content = { count: 1, lastWriter: word, lastWriteMs: cluster.clock.now() };
   };
-  const hooks: { onChange?: (() => unknown) | undefined; onRequest?: ((path: string) => unknown) | undefined } = {};
-  const onRequest = async (path: string): Promise<void> => {
-    await hooks.onRequest?.(path);
-    if (!/\/services\/(create|\w+\/update)/.test(path)) return;
-    const { onChange } = hooks;
-    hooks.onChange = undefined;
-    await onChange?.();
-  };
+  const hooks: { onStart?: (() => unknown) | undefined; onRequest?: ((path: string) => unknown) | undefined } = {};
+  const onRequest = async (path: string): Promise<void> => void (await hooks.onRequest?.(path));
+  for (const { engine } of cluster.hosts) {
+    const start = engine.start.bind(engine);
+    engine.start = async (id, signal) => {
+      await start(id, signal);
+      hooks.onStart?.();
+    };
+  }
   const as = (caller?: Caller) => commandLineOf(cluster, { onRequest, ...(caller && { caller }) });
   const skep = as();
   const withFile = (line: string, version: Version, more: CommandOptions = {}, run = skep) =>
@@ -93,9 +105,10 @@ export async function startShop({
         ?.copiesOf(volume)
         .map(({ content }) => content.lastWriter),
     image: (key: string) => specOf(cluster.store, serviceOf(key) ?? expect.unreachable()).task?.container?.image,
-    /** The data is ruined in the instant of the deploy's first change. */
-    ruinAtFirstChange(then?: () => unknown): void {
-      hooks.onChange = () => {
+    /** The data is ruined in the instant in which the next container starts. */
+    ruinAtFirstStart(then?: () => unknown): void {
+      hooks.onStart = () => {
+        hooks.onStart = undefined;
         write("shop_rows", "ruined");
         return then?.();
       };

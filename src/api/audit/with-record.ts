@@ -2,7 +2,7 @@
 
 import { listSome } from "../../base/index.ts";
 import type { Release } from "../../gen/skep/v1/releases.ts";
-import { type Transaction, underLock } from "../../manager/control/index.ts";
+import { awaitPoint, type Transaction, underLock } from "../../manager/control/index.ts";
 import { roleName, stackOf } from "../../model/index.ts";
 import type { HandlerResult, LeaderCall } from "../call.ts";
 import { changesBetween, objectState } from "../changes.ts";
@@ -11,6 +11,8 @@ import { recordOf, type Subject, userOf } from "./record.ts";
 
 /** One request gets this many records. The last one counts the remaining objects. */
 const recordsPerRequestMax = 200;
+/** The actions that bring a spec. */
+const specActions: ReadonlySet<string> = new Set(["create", "update", "run"]);
 const namesMax = 10;
 
 /** Runs a request and records it. Without a transaction, as in an exec, the response waits for the stored record. */
@@ -29,7 +31,9 @@ export async function withRecord(
     const before = objectState(tx, object, id);
     const isCreate = object === "service" && action === "create" && query.get("replaces") !== "";
     const replaced = isCreate ? [objectState(tx, object, query.get("replaces"))?.name ?? ""] : [];
+    const old = action === "update" ? tx.table("service").get(before?.id ?? "") : undefined;
     const result = underLock(tx, query.get("lock"), write);
+    if (object === "service" && specActions.has(action)) awaitPoint(tx, old?.id ?? result, old, query.get("lock"));
     const after = action === "remove" ? undefined : objectState(tx, object, before?.id ?? result);
     const changes = before && after ? changesBetween(before, after) : listed("replaces", replaced);
     const known = after ?? before;

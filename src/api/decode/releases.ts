@@ -35,7 +35,12 @@ export function decodeDeployedServices(body: Reader): readonly DeployedService[]
       .slice(0, room)
       .map((name) => decodeName("Services.After", name));
     room -= after.length;
-    return { name: decodeName("Services.Name", each.text("Name")), after, isPending: each.flag("Pending") };
+    return {
+      name: decodeName("Services.Name", each.text("Name")),
+      after,
+      isPending: each.flag("Pending"),
+      ...(each.flag("MovedTag") && { hasMovedTag: true }),
+    };
   });
 }
 

@@ -15,7 +15,8 @@ import {
 import type { Rights } from "../../gen/skep/v1/access.ts";
 import type { JournalEvent } from "../../gen/skep/v1/journal.ts";
 import type { Service } from "../../gen/skep/v1/objects.ts";
-import type { Release, RestorePoint } from "../../gen/skep/v1/releases.ts";
+import type { RestorePoint } from "../../gen/skep/v1/points.ts";
+import type { Release } from "../../gen/skep/v1/releases.ts";
 import {
   currentRelease,
   holderText,
@@ -83,6 +84,7 @@ function encodeRelease(
   { number, meta, origin, result, error, changed, rollbackTo, points }: Release,
   Current: boolean,
 ): StackRelease {
+  const shown = points.filter(({ phase }) => phase === undefined);
   return {
     Number: number,
     CreatedAt: timeText(meta?.createdAt),
@@ -94,7 +96,7 @@ function encodeRelease(
     Current,
     Changed: changed,
     ...(rollbackTo > 0 && { RollbackTo: rollbackTo }),
-    ...(points.length > 0 && { RestorePoints: points.map(encodePoint) }),
+    ...(shown.length > 0 && { RestorePoints: shown.map(encodePoint) }),
   };
 }
 

@@ -141,7 +141,7 @@ async function planStack(call: LeaderCall): Promise<ApiResponse> {
 async function droppedBy({ control }: LeaderCall, request: StackRequest, rotated: readonly string[]) {
   using view = pinned(control.view);
   const stack = new Stack(view, stackOf(request.changes[0]?.spec) ?? "");
-  if (!stack.hasDrifted) return [];
+  if (!stack.hasHotfixes) return [];
   const { draft } = await control.turns.finish(control.services.dryRunAll(request, view));
   return droppedHotfixes(stack, new Stack(draft, stack.name), rotated);
 }

@@ -15,6 +15,7 @@ import type { ServiceSpec } from "../../gen/skep/v1/specs.ts";
 import {
   dataToSave,
   hasRecovered,
+  mayWrite,
   pointsAfter,
   previewOf,
   requireStackOrNewName,
@@ -63,15 +64,15 @@ const locksStack: DeployerRule = {
 /** Timeout for a node to list its volumes for a new preview. */
 const listMs = 5_000;
 
-/** A restore point pauses the containers that write its volumes, so the specs must be ones that the deployer may send. */
-const savesData = (type: string): DeployerRule => ({
+/** The answer names volumes, so the specs must be ones that the deployer may send. */
+const savesData: DeployerRule = {
   check(deployer, call) {
     ownStack.check?.(deployer, call);
     if (!takesPoints(call.control.view)) return;
-    for (const { spec } of decodeSent(readBody(call.request, type)))
+    for (const { spec } of decodeSent(readBody(call.request, "RestorePointRequest")))
       deployer.requireAsked(spec, presentSpecOf(call, spec));
   },
-});
+};
 
 function presentSpecOf({ control, id }: LeaderCall, spec: ServiceSpec): ServiceSpec | undefined {
   const stack = new Stack(control.view, id);
@@ -106,18 +107,8 @@ export const releaseRoutes: readonly Route[] = [
   atLeader("POST", "/skep/v1/stacks/{id}/leftovers", ["plan", "stack", "deploy", ownStack], leftovers),
   atLeader("POST", "/skep/v1/stacks/{id}/lock", ["lock", "stack", "deploy", locksStack], lock),
   atLeader("POST", "/skep/v1/stacks/{id}/renew", ["lock", "stack", "deploy", ownStack], renew),
-  atLeader(
-    "POST",
-    "/skep/v1/stacks/{id}/deploy",
-    ["deploy", "stack", "deploy", savesData("DeployStartRequest")],
-    start,
-  ),
-  atLeader(
-    "POST",
-    "/skep/v1/stacks/{id}/restore-point-plan",
-    ["plan", "stack", "deploy", savesData("RestorePointRequest")],
-    planPoint,
-  ),
+  atLeader("POST", "/skep/v1/stacks/{id}/deploy", ["deploy", "stack", "deploy", ownStack], start),
+  atLeader("POST", "/skep/v1/stacks/{id}/restore-point-plan", ["plan", "stack", "deploy", savesData], planPoint),
   atLeader("POST", "/skep/v1/stacks/{id}/unlock", ["lock", "stack", "deploy", ownStack], unlock),
   atLeader("POST", "/skep/v1/stacks/{id}/cancel", ["cancel-deploy", "stack", "deploy", ownStack], cancel),
   atLeader("POST", "/skep/v1/stacks/{id}/rollback-plan", ["plan", "stack", "deploy", rollsStackBack], planRollback),
@@ -195,10 +186,16 @@ async function renew(call: LeaderCall): Promise<ApiResponse> {
 
 async function start(call: LeaderCall): Promise<ApiResponse> {
   const body = readBody(call.request, "DeployStartRequest");
-  const saving = { sent: decodeSent(body), isSkipped: body.flag("NoRestorePoint") };
-  const deploy = { services: decodeDeployedServices(body), wasConverged: await isWorking(call), replaced: [] };
-  const SavingRelease = await call.control.releases.start(call.request.id, nameOf(call), tokenOf(call), deploy, saving);
-  return jsonText(toJson({ ...(SavingRelease !== undefined && { SavingRelease }) } satisfies DeployStartResponse));
+  const { control, request } = call;
+  const deploy = {
+    services: decodeDeployedServices(body),
+    wasConverged: await isWorking(call),
+    replaced: [],
+    ...(body.flag("NoRestorePoint") && { skipsPoints: true }),
+  };
+  await control.releases.start(request.id, nameOf(call), tokenOf(call), deploy);
+  const answer = takesPoints(control.view) ? { TakesPoints: mayWrite(control.view, "release.points") } : {};
+  return jsonText(toJson(answer satisfies DeployStartResponse));
 }
 
 function planPoint(call: LeaderCall): ApiResponse {

@@ -44,9 +44,14 @@ export async function deployStack(
       loan = await prepareLoan(plan, request, context);
       return plan;
     },
-    apply: (plan: ProjectPlan, locked: CommandContext, { lost, answer }: StackLock) =>
+    apply: (
+      plan: ProjectPlan,
+      locked: CommandContext,
+      { lost, answer }: StackLock,
+      beforeResult: () => Promise<void>,
+    ) =>
       withLoan(loan, locked, (lending) =>
-        applyPlan(plan, lending, { ...request, ownService: answer.ClientService }, lost),
+        applyPlan(plan, lending, { ...request, ownService: answer.ClientService, beforeResult }, lost),
       ),
   };
   const done = await unlessSkipped(asRelease(file, request, phases, context), context.io);

@@ -41,7 +41,7 @@ export async function describePlan(plan: ProjectPlan, builds: readonly PlannedBu
       Action: "save",
       Kind: "volume",
       Name,
-      Notes: ["a restore point, before the first change"],
+      Notes: ["a restore point, before the first new task that can reach it"],
     })),
     ...plan.operations.flatMap((each) => stepOf(each, records) ?? []),
   ];

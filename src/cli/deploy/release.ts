@@ -23,13 +23,18 @@ import { changesServices, operationsOf, type ProjectPlan, serviceOperations } fr
 import { filePathsOf } from "./prepare/mounts/path-presence.ts";
 import type { ReadStack } from "./read/files.ts";
 import type { DeployRequest } from "./request.ts";
-import { awaitPoint, sentServicesOf, warnOfLostPoint } from "./restore-point.ts";
+import { watchPoint } from "./restore-point.ts";
 
 interface Phases {
   /** Changes no service. */
   plan(): Promise<ProjectPlan>;
   /** The writes of `locked` carry the lock. */
-  apply(plan: ProjectPlan, locked: CommandContext, lock: StackLock): Promise<Applied>;
+  apply(
+    plan: ProjectPlan,
+    locked: CommandContext,
+    lock: StackLock,
+    beforeResult: () => Promise<void>,
+  ): Promise<Applied>;
 }
 
 interface ReleaseOptions extends FollowOptions {
@@ -52,21 +57,17 @@ export async function asRelease(file: ReadStack, request: DeployRequest, phases:
         throw error;
       });
     const announced = await announce(plan, lock, request, context);
-    const saving = announced?.SavingRelease;
-    if (saving !== undefined)
-      await awaitPoint(file.name, saving, request.timeoutMs, context).catch(async (error: unknown) => {
-        if (isRefusal(error, request)) await lock.release("failed");
-        throw error;
-      });
+    const reportPoint = await watchPoint(file.name, announced, context);
     const options = {
       stack: file.name,
       isQuiet: request.isQuiet,
       rollsBack: request.flags["rollback-on-failure"] === true,
     };
-    const applied = await phases.apply(plan, { client: lock.client, io }, lock).catch(async (error: unknown) => {
-      throw error instanceof CliError ? await afterFailure(error, lock, options, context) : error;
-    });
-    if (saving) await warnOfLostPoint(file.name, saving, context);
+    const applied = await phases
+      .apply(plan, { client: lock.client, io }, lock, reportPoint)
+      .catch(async (error: unknown) => {
+        throw error instanceof CliError ? await afterFailure(error, lock, options, context) : error;
+      });
     // Such a command fails although it has changed nothing, so it counts as aborted.
     if (!announced && uncheckedImagesError(serviceOperations(plan)) !== undefined) return { plan, applied };
     const isWhole = operationsOf(plan, "leave service").every(({ after }) => after === undefined);
@@ -160,10 +161,11 @@ async function announce(
   if (!changesServices(plan) && !rotates && !lock.answer.NeedsRelease) return undefined;
   const left = operationsOf(plan, "leave service");
   const Services = [
-    ...serviceOperations(plan).map(({ name, action, dependencies }) => ({
+    ...serviceOperations(plan).map(({ name, action, dependencies, movedTags }) => ({
       Name: name,
       After: dependencies.flatMap(({ service, isRequired }) => (isRequired ? service : [])),
       Pending: action !== "keep",
+      ...(movedTags?.[0] && { MovedTag: true }),
     })),
     ...left.flatMap(({ name, after }) => (after ? { Name: name, After: after, Pending: false } : [])),
   ];
@@ -177,7 +179,6 @@ async function announce(
   else
     return lock.announce({
       Services,
-      ...sentServicesOf(plan),
       ...(flags["no-restore-point"] && { NoRestorePoint: true }),
     });
   return {};

@@ -1,25 +1,23 @@
-// Saves the data that a deploy may migrate, before its first change. The leader chooses the volumes and does the work.
+// Tells the user which data a deploy would save, or has saved. The leader chooses the volumes and does the work.
 
 import { escapeControls, listSome } from "../../base/index.ts";
-import { isJob, type RestorePointInfo, type RestorePointPlan, type RestorePointRequest } from "../../docker/index.ts";
+import {
+  type DeployStartResponse,
+  isJob,
+  type RestorePointPlan,
+  type RestorePointRequest,
+} from "../../docker/index.ts";
 import { type Client, unlessNotFound } from "../client.ts";
 import type { CommandContext } from "../command.ts";
-import { CliError, ignoreCliError } from "../errors.ts";
-import { untilInterrupted } from "../interrupt.ts";
+import { ignoreCliError } from "../errors.ts";
 import { warn } from "../io.ts";
-import { retryDuringOutage } from "../progress/wait.ts";
 import { readStackHistory, stackPath } from "../releases/path.ts";
-import { withSlowNotice } from "../slow-notice.ts";
 import { type ProjectPlan, serviceOperations } from "./decide/operations.ts";
 
-const pollMs = 100;
-/** @limit Stacks: time that a deploy without a timeout waits for its restore point */
-const waitMaxMs = 60 * 60_000;
 const namedMax = 5;
-const interruptedCode = 130;
 
 /** `built`: the services whose image a dry run has not built. */
-export function sentServicesOf(plan: ProjectPlan, built: ReadonlySet<string> = new Set()): RestorePointRequest {
+function sentServicesOf(plan: ProjectPlan, built: ReadonlySet<string>): RestorePointRequest {
   const Sent = serviceOperations(plan).flatMap((operation) => {
     const { name, action, goal, spec, present, request, movedTags = [] } = operation;
     const { Changes } = operation.plan;
@@ -28,7 +26,10 @@ export function sentServicesOf(plan: ProjectPlan, built: ReadonlySet<string> = n
     const mayMigrate = NewImage || isJob(spec) || present?.ServiceStatus?.RunningTasks === 0;
     if (!mayMigrate || goal === "one-off" || (action === "keep" && !isNew)) return [];
     const { Image, Command, Args, Env, Mounts, Labels } = spec.TaskTemplate.ContainerSpec ?? {};
-    const TaskTemplate = { ContainerSpec: { Image, Command, Args, Env, Mounts, Labels } };
+    const TaskTemplate = {
+      ContainerSpec: { Image, Command, Args, Env, Mounts, Labels },
+      Networks: spec.TaskTemplate.Networks,
+    };
     const Spec = { Name: name, Labels: spec.Labels, Mode: spec.Mode, TaskTemplate } as typeof spec;
     // The final spec has new content of a secret, a config or a file, which the changes do not show.
     return { Spec, NewImage, Changed: NewImage || Changes.length > 0 || request.FinalSpec !== undefined };
@@ -45,58 +46,27 @@ export async function plannedPoint(plan: ProjectPlan, built: ReadonlySet<string>
   return (await unlessNotFound(request))?.Volumes ?? [];
 }
 
-/** Waits until each volume has a consistent copy. The uploads go on beside the deploy. */
-export async function awaitPoint(
+/** Call it before the deploy's first change. The function that it returns names the points that were taken since. */
+export async function watchPoint(
   stack: string,
-  release: number,
-  timeoutMs: number | undefined,
-  context: CommandContext,
-) {
-  const { client, io } = context;
+  started: DeployStartResponse | undefined,
+  { client, io }: CommandContext,
+): Promise<() => Promise<void>> {
   // @compat 0.10
-  if (release === 0) return warn(["no restore point is taken until all managers are upgraded"], io);
-  const endMs = io.monotonic() + (timeoutMs ?? waitMaxMs);
-  const wait = async (signal: AbortSignal): Promise<readonly RestorePointInfo[]> => {
-    for (; ; await io.sleep(pollMs, signal)) {
-      const points = await retryDuringOutage(() => pointsOf(stack, release, client.until(signal)), io, signal);
-      const { Volume, Error: error } = points.find(({ State }) => State === "failed") ?? {};
-      const taking = points.filter(({ State }) => State === "taking");
-      if (error) throw failure(stack, `${Volume}: ${escapeControls(error)}`);
-      if (taking.length === 0) return points;
-      if (io.monotonic() >= endMs) throw failure(stack, `timed out waiting for the copy of ${namesOf(taking)}`);
-    }
+  if (started?.TakesPoints === false) warn(["no restore point is taken until all managers are upgraded"], io);
+  const readTaken = async () => {
+    const history = started?.TakesPoints ? await readStackHistory(stack, client).catch(ignoreCliError) : undefined;
+    return history?.Releases[0]?.RestorePoints?.filter(({ Time }) => Time) ?? [];
   };
-  const what = `the restore point of ${stack}`;
-  const points = await withSlowNotice(what, untilInterrupted(io, wait), io);
-  if (points === undefined) throw new CliError(`the deploy of ${stack} was interrupted`, interruptedCode);
-  io.stdout.write(`Took a restore point of ${namesOf(points)}\n`);
-}
-
-/** Warns of a point whose upload has failed since the deploy went on. */
-export async function warnOfLostPoint(stack: string, release: number, { client, io }: CommandContext): Promise<void> {
-  const points = (await pointsOf(stack, release, client).catch(ignoreCliError)) ?? [];
-  warn(
-    points.flatMap((each) => (each.Error ? `the restore point of ${each.Volume} was lost: ${each.Error}` : [])),
-    io,
-  );
-}
-
-async function pointsOf(stack: string, release: number, client: Client): Promise<readonly RestorePointInfo[]> {
-  const { Releases } = await readStackHistory(stack, client);
-  const points = Releases.find(({ Number }) => Number === release)?.RestorePoints;
-  if (points) return points;
-  throw new CliError(`stack ${stack} was removed during the deploy`);
-}
-
-const namesOf = (points: readonly RestorePointInfo[]): string =>
-  listSome(
-    points.map(({ Volume }) => Volume),
-    namedMax,
-  );
-
-function failure(stack: string, reason: string): CliError {
-  return new CliError(
-    `the deploy of ${stack} stopped before its first change, because no restore point could be taken: ${reason}\n` +
-      "To deploy without one, add --no-restore-point",
-  );
+  const earlier = new Set((await readTaken()).map(({ Time }) => Time));
+  return async () => {
+    const points = (await readTaken()).filter(({ Time }) => !earlier.has(Time));
+    const names = points.flatMap(({ Volume, Error: error }) => (error ? [] : Volume));
+    if (names.length > 0) io.stdout.write(`Took a restore point of ${listSome(names, namedMax)}\n`);
+    const lost = points.filter(({ Error: error }) => error);
+    warn(
+      lost.map(({ Volume, Error: error = "" }) => `the restore point of ${Volume} was lost: ${escapeControls(error)}`),
+      io,
+    );
+  };
 }

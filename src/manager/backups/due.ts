@@ -3,7 +3,7 @@
 
 import { millis } from "../../base/index.ts";
 import { hasOpenRequest, isCheckDue, nextRunMs, stateId } from "../../model/index.ts";
-import type { BackupPlan, StoredPoint } from "../../store/index.ts";
+import type { BackupPlan, OwnedPoint } from "../../store/index.ts";
 
 /** Concurrent volume backups. */
 const runsMax = 4;
@@ -19,7 +19,7 @@ export interface Work {
   /** The ids that called for the work. The others only come along. */
   readonly due: ReadonlySet<string>;
   /** The run takes restore points, and this is one of them. With a time, only their upload is left. */
-  readonly point?: StoredPoint | undefined;
+  readonly point?: OwnedPoint | undefined;
 }
 
 export interface Situation {

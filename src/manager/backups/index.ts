@@ -12,8 +12,8 @@
  *     space before a task runs out.
  * B5  The recovery key is never sent to a node, logged or returned in a response.
  * B6  A manager starts no task that writes data once it knows that a restored swarm has replaced its own.
- * B7  A restore point has the data from before its release's first change, or an error. It does not expire while its
- *     release is stored.
+ * B7  A restore point has the data from before the first start of a task of its release that could migrate it, or an
+ *     error. It does not expire while its release is stored.
  *
  * Start at loop.ts. due.ts, generation.ts and retention.ts decide, volume-run/ sends the steps to the nodes, and
  * check.ts verifies the backups.
@@ -29,3 +29,4 @@ export type { SaveState } from "./modules.ts";
 export { PoolPointTaker } from "./points/in-pools.ts";
 export { DataRollbacks } from "./points/rollbacks.ts";
 export { measureBackups } from "./sizes.ts";
+export { HeldStarts } from "./points/start-loop.ts";

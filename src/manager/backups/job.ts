@@ -8,6 +8,7 @@ import { checkRepository } from "./check.ts";
 import { saveCheckout, VanishedPaths } from "./checkout-run.ts";
 import { suspend } from "./claim-check.ts";
 import type { Work } from "./due.ts";
+import { Withdrawn } from "./points/last-moment.ts";
 import { answer, change, recordFailure, recordSuccess, storedText } from "./records.ts";
 import { forgetExpired, type RunContext, saveState } from "./run.ts";
 import { Displaced } from "./target.ts";
@@ -57,7 +58,7 @@ async function save(work: Work, modules: JobModules): Promise<readonly BackupPla
       signal.throwIfAborted();
       recordSuccess(tx, plan.record, outcome.last, startMs);
       const { id: snapshot, at } = outcome.last;
-      if (work.point) changePoints(tx, work.point.release.id, [plan.id], { snapshot, at });
+      if (work.point) changePoints(tx, work.point, [plan.id], { snapshot, at });
     });
     saved.push(plan);
     pacing.ended(plan.id);
@@ -100,6 +101,7 @@ async function fail(
 ): Promise<void> {
   const { writer, clock, log, signal, pacing, runs } = modules;
   if (signal.aborted || isLeadershipLost(error)) throw error;
+  if (error instanceof Withdrawn) return;
   const reason = messageOf(error);
   // Somebody may have removed the repository, or the nodes' key.
   const isUnprepared = record.isPrepared && (isKind(error, "NotFound") || isKind(error, "PermissionDenied"));
@@ -113,7 +115,7 @@ async function fail(
   };
   await writer.update((tx) => {
     recordFailure(tx, record, reason, clock.now(), cause);
-    if (point) changePoints(tx, point.release.id, [id], { error: storedText(reason) });
+    if (point) changePoints(tx, point, [id], { error: storedText(reason) });
   });
   pacing.ended(id);
   runs.add(1, { result: "failed" });

@@ -21,6 +21,7 @@ import {
   changePoints,
   isOpenPoint,
   LeaderLoop,
+  pointsIn,
   type RowChange,
   requireWritable,
   type Transaction,
@@ -138,9 +139,7 @@ export class BackupLoop extends LeaderLoop<BackupModules> implements ScheduledBa
 
   override onChanges(changes: readonly RowChange[]): void {
     const isUrgent = (change: RowChange): boolean =>
-      change.table === "release"
-        ? !!change.row?.points.some(isOpenPoint)
-        : ["cluster", "backup"].includes(change.table);
+      pointsIn(change).some(isOpenPoint) || ["cluster", "backup"].includes(change.table);
     if (changes.some(isUrgent)) this.wakeup.notify();
     else if (this.#isUsed) this.wakeWithin(soonMs);
   }
@@ -160,7 +159,7 @@ export class BackupLoop extends LeaderLoop<BackupModules> implements ScheduledBa
     this.#jobs.cancel(new SwarmError("Aborted", "a deploy or a rollback needs the volume"), isInTheWay);
     if (failures.length > 0)
       return writer.update((tx) => {
-        for (const { release, volume, error } of failures) changePoints(tx, release.id, [volume], { error });
+        for (const point of failures) changePoints(tx, point, [point.volume], { error: point.error });
         this.wakeup.notify();
       });
     if (settings === undefined || settings.isSuspended) return;

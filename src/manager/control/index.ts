@@ -33,6 +33,7 @@ export {
   mapInSteps,
   mappedView,
   mayHaveRunOn,
+  mayWrite,
   nameKey,
   nestedVolumes,
   networkLackingNodeAddress,
@@ -98,14 +99,16 @@ export { countPath, stacksMounting } from "./projects/project-files.ts";
 export { formerProjectsOf, hasComposeDefaults, nextBuildsOf, type ProjectChange } from "./projects/projects.ts";
 export { livingProjects } from "./projects/removed.ts";
 export { ExternalVolumeReaper } from "./projects/volume-reaper.ts";
+export { awaitPoint } from "./releases/await-point.ts";
 export { serviceOfClient } from "./releases/client.ts";
+export { dataToSave, newPoints, type SentService, savedVolumesOf } from "./releases/data-at-risk.ts";
 export { finishDataStep, stopForData } from "./releases/data-steps.ts";
 export { currentRelease, isJobInEffect, releasesRunBy } from "./releases/history.ts";
 export { droppedHotfixes, shownHoldOf } from "./releases/hold.ts";
 export { holderText, requireUnlocked } from "./releases/lock.ts";
 export { ReleaseLoop } from "./releases/loop.ts";
 export { type RollbackOptions, type RollbackPlan, runningInPlaceOf } from "./releases/plan.ts";
-export { dataToSave, isJobUndone, pointsAfter, releasesBySnapshot, type SentService } from "./releases/points.ts";
+export { isJobUndone, pointsAfter, releasesBySnapshot } from "./releases/points.ts";
 export { hasRecovered, type ServiceEvaluator, type ServiceProgress } from "./releases/progress.ts";
 export { endLock } from "./releases/record.ts";
 export { lockedStackWarning, underLock } from "./releases/releases.ts";

@@ -30,6 +30,7 @@ import { type Attachment, type Node, NodeState, type Service, type Task } from "
 import type { Project } from "../../gen/skep/v1/projects.ts";
 import {
   deepEqual,
+  desiredStateOnNode,
   hasStaging,
   isServing,
   nodesToProtect,
@@ -448,5 +449,8 @@ function concernsSessionState(change: RowChange): boolean {
 
 function differsForAgent(task: Task | undefined, previous: Task | undefined, nodeId: string): boolean {
   if (!task || !previous) return true;
-  return isAssigned(task, nodeId) !== isAssigned(previous, nodeId) || task.desiredState !== previous.desiredState;
+  return (
+    isAssigned(task, nodeId) !== isAssigned(previous, nodeId) ||
+    desiredStateOnNode(task) !== desiredStateOnNode(previous)
+  );
 }

@@ -8,6 +8,7 @@ import { type Mount, MountType, type ServiceSpec, type TaskSpec } from "../../ge
 import {
   allMountsOf,
   asNamedMount,
+  desiredStateOnNode,
   isJob,
   isWanted,
   keepsUnnamed,
@@ -59,7 +60,7 @@ const desiredStatesMax = 1_024;
  */
 export function assignmentVersion(view: View, task: Task): number {
   const order = filesOf(view, task).reduce((most, each) => Math.max(most, each.order), 0);
-  return task.desiredState + desiredStatesMax * order;
+  return desiredStateOnNode(task) + desiredStatesMax * order;
 }
 
 function filesOf(view: View, task: Task): readonly DeployedFiles[] {
@@ -90,7 +91,7 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
     serviceName: spec.annotations?.name ?? "",
     serviceLabels: spec.annotations?.labels ?? {},
     slot: shownSlot(task),
-    desiredState: task.desiredState,
+    desiredState: desiredStateOnNode(task),
     spec: withSocketPlaceholders(mayPull(task) ? withLogin(view, taskSpec) : taskSpec),
     endpoint: spec.endpoint && {
       ...spec.endpoint,
@@ -119,6 +120,7 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
     ...(mayPull(task) && { tagsImage: true }),
     ...(keepsUnnamedFor && { keepsUnnamedFor }),
     ...(mayPull(task) && taskTakenOverBy(view, task) && { takesOver: true }),
+    ...(task.startHold && { startHold: task.startHold }),
     ...(confinement && { confinement }),
     ...taskTies(view, task, spec),
     ...(isOfDeployer &&

@@ -13,6 +13,7 @@ import {
 import {
   advanceDesiredState,
   asReplacement,
+  desiredStateOnNode,
   isOnNode,
   isWanted,
   managerStatus,
@@ -20,6 +21,7 @@ import {
   withCanariesPromoted,
   withNote,
   withoutNote,
+  withStartHold,
 } from "../../model/index.ts";
 import {
   autoscaledReplicasAfterRollback,
@@ -27,6 +29,7 @@ import {
   keptHostnameOf,
   revisionOf,
   type Transaction,
+  taskSpecOf,
 } from "../../store/index.ts";
 import { withIdentity } from "./restart/identity.ts";
 
@@ -120,11 +123,14 @@ export function tasksAfter(slot: readonly Task[], step: Step): readonly Task[] {
 
 function applyAction(tx: Transaction, action: Action): void {
   switch (action.kind) {
-    case "create":
+    case "create": {
+      const task = withIdentity(tx, action.task, () => keptHostnameOf(tx, action.task));
+      const service = tx.table("service").get(task.serviceId);
       return tx.put(
         "task",
-        withIdentity(tx, action.task, () => keptHostnameOf(tx, action.task)),
+        withStartHold(task, service, () => taskSpecOf(tx, task)),
       );
+    }
     case "delete":
       return deleteTask(tx, action.taskId);
     case "desire": {
@@ -180,7 +186,7 @@ function applyAction(tx: Transaction, action: Action): void {
 }
 
 function withDesired(task: Task, desired: TaskState): Task {
-  const neverStarted = task.desiredState === TaskState.READY && desired >= TaskState.SHUTDOWN;
+  const neverStarted = desiredStateOnNode(task) === TaskState.READY && desired >= TaskState.SHUTDOWN;
   return {
     ...task,
     desiredState: advanceDesiredState(task.desiredState, desired),

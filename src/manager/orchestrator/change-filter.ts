@@ -126,7 +126,9 @@ export class ChangeFilter {
       return;
     }
     queueGroupOfTask(this.#view, queue, service, task, previous);
-    const isCounted = mattersToService(service, row, previous) || advancesHandover(this.#view, row, previous);
+    const hasNewHold = previous !== undefined && task.startHold !== previous.startHold;
+    const isCounted =
+      hasNewHold || mattersToService(service, row, previous) || advancesHandover(this.#view, row, previous);
     if (isCounted || freesJobSlot(row, previous)) queue.addRecount(service.id);
     if (isCounted || row === undefined || mattersToSlot(this.#view, row, previous)) queue.addSlot(slotOf(task));
   }

@@ -15,6 +15,7 @@ import { placementGroup, sidecarLabel, volumesFrom } from "./groups.ts";
 import type { SkepLabel } from "./label.ts";
 import { placementLabels } from "./placement.ts";
 import { previewHostNetwork } from "./previews.ts";
+import { restorePointLabel } from "./restore-point.ts";
 import { siteRuleLabels } from "./site-rules.ts";
 import { httpLabels } from "./sites.ts";
 import { snapshotsLabel } from "./snapshots.ts";
@@ -27,6 +28,7 @@ export { earlyWarningsLabel } from "./early-warnings.ts";
 export * from "./groups.ts";
 export * from "./placement.ts";
 export { previewHostNetwork } from "./previews.ts";
+export { restorePointLabel } from "./restore-point.ts";
 export * from "./site-rules.ts";
 export * from "./sites.ts";
 export { formerPointsKeptMs, snapshotsLabel } from "./snapshots.ts";
@@ -52,6 +54,7 @@ export const skepLabels: readonly SkepLabel<unknown>[] = [
   ...backupLabels,
   backupUnsaved,
   snapshotsLabel,
+  restorePointLabel,
   ...placementLabels,
   placementGroup,
   sidecarLabel,

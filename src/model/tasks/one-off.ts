@@ -16,6 +16,7 @@ import {
 } from "../../gen/skep/v1/specs.ts";
 import { stackLabel, stackOf } from "../access/confinement/stacks.ts";
 import { placementGroup, sharingLabelsIn } from "../labels/groups.ts";
+import { restorePointLabel } from "../labels/restore-point.ts";
 import { groupKeyOf } from "../placement/groups.ts";
 import { pullLabel } from "../services/pull-policy.ts";
 import { dataLabel, keepsReplicasTogether } from "../volumes/data.ts";
@@ -105,7 +106,7 @@ export function oneOffSpec(
       name: `${name.slice(0, nameLengthMax)}-run-${jobId.slice(0, 6)}`,
       // A run never starts without the data, and never moves it.
       labels: {
-        ...only(stackLabel, pullLabel, "skep.socket", "skep.socket.certificate"),
+        ...only(stackLabel, pullLabel, restorePointLabel.name, "skep.socket", "skep.socket.certificate"),
         ...(groupKeyOf(spec) !== "" && only(placementGroup.name)),
         ...(own && { [lifetimeLabel]: own.lifetime }),
         ...(hasReadOnlyVolumes && { [readOnlyVolumesLabel]: "true" }),

@@ -1,11 +1,30 @@
-// Reads and writes restore points. A release's points have the data from just before its first change.
+// Reads and writes restore points. A release's points have the data from just before the first start of a task
+// that could migrate it. A service without a release keeps its last points itself.
 
-import type { Release, RestorePoint, RollbackStep } from "../../gen/skep/v1/releases.ts";
+import type { Service } from "../../gen/skep/v1/objects.ts";
+import type { RestorePoint } from "../../gen/skep/v1/points.ts";
+import type { Release, RollbackStep } from "../../gen/skep/v1/releases.ts";
+import { stackOf } from "../../model/index.ts";
 import type { Transaction } from "../draft.ts";
+import { specOf } from "../joins.ts";
+import { releasesOf } from "../releases.ts";
 import type { View } from "../view.ts";
+import type { RowChange } from "../watch.ts";
 
-/** `taking`: the deploy waits. `uploading`: a consistent copy exists on the node. */
+/** `taking`: a task waits. `uploading`: a consistent copy exists on the node. */
 export type PointState = "taking" | "uploading" | "saved" | "failed";
+
+/**
+ * - `requested`: the node makes the live passes of its copy.
+ * - `prepared`: only the pause is left.
+ * - `due`: a task waits for nothing else, so the writers are paused.
+ */
+export type PointPhase = "requested" | "prepared" | "due";
+
+export interface OwnedPoint extends RestorePoint {
+  /** The id of the release or the service that has the point. */
+  readonly owner: string;
+}
 
 export interface StoredPoint extends RestorePoint {
   readonly release: Release;
@@ -21,22 +40,49 @@ export const isOpenPoint = (point: RestorePoint): boolean => ["taking", "uploadi
 
 export const isDataStep = ({ kind }: RollbackStep): boolean => kind === "volume";
 
-export function allPoints(view: View): readonly StoredPoint[] {
-  return [...view.table("release").all()].flatMap((release) => release.points.map((each) => ({ ...each, release })));
+export function allPoints(view: View): readonly OwnedPoint[] {
+  const services = [...view.table("service").all()].filter(({ ownPoints }) => ownPoints);
+  return [...view.table("release").all(), ...services].flatMap(({ id: owner }) =>
+    pointsOf(view, owner).map((each) => ({ ...each, owner })),
+  );
 }
 
-/** Changes the points of these volumes, unless they have their outcome. */
+/** The owner of the service's next points. It is the newest release, so that the points are in the order of their times. */
+export function pointOwnerOf(view: View, service: Service): string {
+  return releasesOf(view, stackOf(specOf(view, service)) ?? "")[0]?.id ?? service.id;
+}
+
+export function pointsOf(view: View, owner: string): readonly RestorePoint[] {
+  return (view.table("release").get(owner) ?? view.table("service").get(owner)?.ownPoints)?.points ?? [];
+}
+
+export function putPoints(tx: Transaction, owner: string, points: readonly RestorePoint[]): void {
+  const release = tx.table("release").get(owner);
+  const service = tx.table("service").get(owner);
+  if (release) tx.put("release", { ...release, points });
+  else if (service) tx.put("service", { ...service, ownPoints: points.length > 0 ? { points } : undefined });
+}
+
+/** Changes the points of these volumes that were requested with `point`, unless they have their outcome. */
 export function changePoints(
   tx: Transaction,
-  releaseId: string,
+  { owner, request }: OwnedPoint,
   volumes: readonly string[],
   fields: Partial<RestorePoint>,
 ): void {
-  const release = tx.table("release").get(releaseId);
-  const matches = (point: RestorePoint): boolean => volumes.includes(point.volume) && isOpenPoint(point);
-  if (release?.points.some(matches))
-    tx.put("release", {
-      ...release,
-      points: release.points.map((each) => (matches(each) ? { ...each, ...fields } : each)),
-    });
+  const points = pointsOf(tx, owner);
+  const matches = (each: RestorePoint): boolean =>
+    each.request === request && volumes.includes(each.volume) && isOpenPoint(each);
+  if (points.some(matches))
+    putPoints(
+      tx,
+      owner,
+      points.map((each) => (matches(each) ? { ...each, ...fields } : each)),
+    );
+}
+
+/** The points of a row that was just written. */
+export function pointsIn({ table, row }: RowChange): readonly RestorePoint[] {
+  if (table === "release") return row?.points ?? [];
+  return (table === "service" && row?.ownPoints?.points) || [];
 }

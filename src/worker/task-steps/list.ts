@@ -33,6 +33,7 @@ import { runOverlaysStep } from "./run-overlays.ts";
 import { runReadOnlyStep } from "./run-read-only.ts";
 import { sidecarStep } from "./sidecar.ts";
 import { apiSocketStep, roleSocketStep } from "./sockets.ts";
+import { startHoldStep } from "./start-hold.ts";
 import { successorPullStep } from "./successor-pull.ts";
 import { takeOverStep } from "./take-over.ts";
 import type { MakeTaskStep } from "./task-step.ts";
@@ -43,6 +44,7 @@ import { writeGateStep } from "./write-gate.ts";
 export const taskSteps: readonly MakeTaskStep[] = [
   macAddressesStep,
   manualStopStep,
+  startHoldStep,
   sidecarStep,
   lateAddressStep,
   quiesceStep,

@@ -13,10 +13,7 @@ type Victim = (typeof victims)[number];
 async function interrupt(shop: Shop, start: (skep: Shop["skep"]) => Promise<unknown>, victim: Victim, afterMs: number) {
   const { cluster } = shop;
   let isDead = false;
-  const onRequest = async (path: string): Promise<void> => {
-    if (isDead) return new Promise(() => {});
-    if (path.includes("/update")) shop.write("shop_rows", "ruined");
-  };
+  const onRequest = async (): Promise<void> => (isDead ? new Promise(() => {}) : undefined);
   // Only this function may move the clock.
   const idle = Object.assign(Object.create(cluster) as Shop["cluster"], { do: <T>(work: Promise<T>) => work });
   Object.defineProperty(idle, "leading", { get: () => cluster.leading });
@@ -41,12 +38,14 @@ test.each(drawSeeds(0).all)("no write is lost with seed %i", async (seed) => {
   const shop = await startShop();
   const state = () => [shop.read("shop_rows"), shop.read("shop_uploads"), shop.image("web")];
   const ruinous = { web: 2, migration: "sleep 2" };
+  // A host that returns starts other containers too.
+  shop.hooks.onStart = () => shop.cluster.running("shop_web-pre-start-1")[0] && shop.write("shop_rows", "ruined");
   await interrupt(shop, (skep) => shop.deploy(ruinous, "", skep), pick(0), random.uint32() % 3_500);
   const hasMigrated = shop.read("shop_rows") === "ruined";
   // The old release took these after a deploy that had ended before its first change.
   if (!hasMigrated) shop.write("shop_rows", "more orders");
-  shop.ruinAtFirstChange();
   await shop.ok(shop.deploy(ruinous));
+  shop.hooks.onStart = undefined;
   shop.write("shop_uploads", "later files");
   await shop.cluster.advance(10_000);
 

@@ -10,7 +10,7 @@ const running = ({ cluster }: Shop) => ["db", "files", "web"].map((key) => clust
 
 async function ruined(...options: Parameters<typeof startShop>): Promise<Shop> {
   const shop = await startShop(...options);
-  shop.ruinAtFirstChange();
+  shop.ruinAtFirstStart();
   await shop.ok(shop.deploy(ruinous));
   return shop;
 }
@@ -21,7 +21,7 @@ test.each(["stack deploy --resolve-image=never shop", "compose up --wait"])(
     const shop = await startShop();
     await shop.ok(shop.withFile(line.replace("up", "up -y"), {}));
     const good = Number((await shop.ok("stack history --format {{.Number}} shop")).out.split("\n")[0]);
-    shop.ruinAtFirstChange();
+    shop.ruinAtFirstStart();
     expect((await shop.ok(shop.withFile(line, ruinous))).out).toContain(
       "Took a restore point of shop_rows, shop_uploads",
     );
@@ -92,7 +92,7 @@ test("a rollback with data asks first, and one without it only names the command
 
 test("an automatic rollback leaves the data, and names a command that restores it", async () => {
   const shop = await startShop();
-  shop.ruinAtFirstChange();
+  shop.ruinAtFirstStart();
   const { exit, err } = await shop.deploy({ migration: "false" }, "--rollback-on-failure");
   expect([exit, shop.read("shop_rows")]).toEqual([1, "ruined"]);
   await shop.ok(`${/run: skep (stack rollback --data .*)/.exec(err)?.[1]} --yes`);
@@ -116,7 +116,7 @@ test("a deploy of the undone release migrates again, after a new point", async (
   const runs = () => shop.serviceOf("web-pre-start-1")?.jobStatus?.iteration ?? 0;
   const before = runs();
   shop.write("shop_rows", "more orders");
-  shop.ruinAtFirstChange();
+  shop.ruinAtFirstStart();
   await shop.ok(shop.deploy({ migration: "sleep 2" }));
   await shop.ok(shop.deploy({ migration: "sleep 2" }));
   expect(runs()).toBe(before + 1);
@@ -128,16 +128,17 @@ test("a deploy saves only the groups that it may migrate, and each comes back fr
   const shop = await startShop({ first: { migration: "" } });
   expect(shop.firstDeploy.out).not.toContain("restore point");
   shop.breakTarget();
-  expect((await shop.ok(shop.deploy({ web: 2 }))).out).not.toContain("restore point");
+  expect((await shop.ok(shop.deploy({ cache: 2 }))).out).not.toContain("restore point");
   shop.mendTarget();
   const plan = (version: Parameters<Shop["deploy"]>[0], flag = "") =>
     shop.ok(shop.withFile(`stack plan --resolve-image=never ${flag}shop`, version));
-  expect((await plan({ web: 3 })).out).not.toContain("save volume");
+  expect((await plan({ cache: 3 })).out).not.toContain("save volume");
+  expect((await plan({ web: 2 })).out.match(/save volume \w+/g)).toEqual(["save volume shop_rows"]);
   expect((await plan({ db: 2 })).out.match(/save volume \w+/g)).toEqual(["save volume shop_rows"]);
   expect((await plan({ db: 2 }, "--no-restore-point ")).out).not.toContain("save volume");
   expect(shop.points(3)).toBeUndefined();
-  shop.ruinAtFirstChange();
-  await shop.ok(shop.deploy({ db: 2 }));
+  shop.ruinAtFirstStart();
+  await shop.ok(shop.deploy({ db: 2, cache: 2 }));
   shop.write("shop_uploads", "more files");
   await shop.ok(shop.deploy({ db: 2, migration: "true" }));
   await shop.cluster.advance(10_000);
@@ -183,25 +184,25 @@ test("a swarm with a manager of the release before deploys without a point, and 
 test.each([
   ["down", undefined, "the target is down"],
   ["silent", 1e8, "did not respond within 30 s"],
-])("a target that is %s stops the deploy before its first change", async (_, delayMs, reason) => {
+])("a target that is %s stops the deploy before the migration", async (_, delayMs, reason) => {
   const shop = await startShop();
   shop.breakTarget(undefined, delayMs);
-  shop.ruinAtFirstChange();
+  shop.ruinAtFirstStart();
   const { exit, err } = await shop.deploy(ruinous);
   expect([exit, shop.read("shop_rows")]).toEqual([1, "orders"]);
-  expect(err).toMatch(new RegExp(`${reason}\nTo deploy without one, add --no-restore-point`));
+  expect(err).toMatch(new RegExp(`${reason}. To deploy without one, add --no-restore-point`));
   await shop.ok(shop.deploy(ruinous, "--no-restore-point"));
   shop.mendTarget();
   await shop.ok(shop.deploy({ web: 3 }));
   expect((await shop.skep("stack rollback --data -y --to 1 shop")).err).toContain(
-    "shop_rows was not saved before release 3: the deploy had --no-restore-point",
+    "shop_rows was not saved before release 2: the deploy had --no-restore-point",
   );
 });
 
 test("the deploy does not wait for the upload, and a rollback with data does", async () => {
   const shop = await startShop();
   shop.breakTarget("saveDirectory", 300_000);
-  shop.ruinAtFirstChange();
+  shop.ruinAtFirstStart();
   await shop.ok(shop.deploy(ruinous));
   await shop.ok("stack rollback --to 1 shop");
   expect(shop.points(2)).toEqual(both("uploading"));
@@ -225,7 +226,7 @@ test("a failed upload is repeated from the same copy, and is never replaced by l
     [1_000_000, "failed"],
   ] as const) {
     const shop = await startShop();
-    shop.ruinAtFirstChange(() => shop.breakTarget());
+    shop.ruinAtFirstStart(() => shop.breakTarget());
     await shop.ok(shop.deploy(ruinous));
     await shop.cluster.advance(downMs);
     shop.mendTarget();
@@ -247,7 +248,7 @@ test("a volume with dumps gets a point of its files, which does not become its l
   const shop = await startShop();
   const dbLabels = "skep.backup.dump: echo rows";
   await shop.ok(shop.deploy({ dbLabels }));
-  shop.ruinAtFirstChange();
+  shop.ruinAtFirstStart();
   await shop.ok(shop.deploy({ ...ruinous, dbLabels }));
   expect((await shop.ok("backup snapshots --format {{.State}}/{{.Release}} shop_rows")).out).toMatch(
     /latest\/\n\/1,2\n$/,
@@ -302,7 +303,7 @@ test("the points of the last five deploys outlast their retention, and any numbe
     await shop.ok(shop.deploy({ db }, "--detach"));
     await shop.cluster.advance(10_000);
   }
-  for (let web = 2; web <= 12; web++) await shop.ok(shop.deploy({ db: 7, web }, "--detach"));
+  for (let cache = 2; cache <= 12; cache++) await shop.ok(shop.deploy({ db: 7, cache }, "--detach"));
   for (let day = 1; day <= 4; day++) {
     shop.cluster.clock.jumpWall(86_400_000);
     await shop.ok("backup run shop_rows");
@@ -316,7 +317,7 @@ test("the points of the last five deploys outlast their retention, and any numbe
 
 test("no series of failed migrations pushes out the good data, and a stopped stack gets it too", async () => {
   const shop = await startShop();
-  shop.ruinAtFirstChange();
+  shop.ruinAtFirstStart();
   for (let web = 2; web <= 12; web++) expect(await shop.deploy({ web, migration: "false" })).toMatchObject({ exit: 1 });
   await shop.ok("stack stop shop");
   expect((await shop.ok("stack rollback --data -y shop")).out).toContain("stays stopped");
@@ -328,7 +329,7 @@ test.each(["backup restore -y shop_rows", "volume backup shop_rows -o -", "compo
   async (line) => {
     const shop = await startShop({ areManagersHosts: true });
     shop.breakTarget("saveDirectory", 30_000);
-    shop.ruinAtFirstChange();
+    shop.ruinAtFirstStart();
     await shop.ok(shop.deploy(ruinous));
     await shop.ok(shop.withFile(line, {}));
     if (line.includes("restore")) expect(shop.read("shop_rows")).toBe("orders");

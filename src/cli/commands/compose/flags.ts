@@ -58,6 +58,7 @@ export const deployFlags = {
   build: toggle("Build images, even if they have been built before"),
   "ignore-unsupported": toggle("Create services even if Skep cannot apply some of their keys"),
   "no-deps": toggle("Do not start dependencies"),
+  "no-restore-point": changeFlags["no-restore-point"],
   pull: choice(["always", "missing", "if_not_present", "never", "policy"], "When to look for a newer image"),
   "quiet-build": toggle("Hide the build output"),
   "quiet-pull": toggle(noEffect),
@@ -73,7 +74,6 @@ export const createFlags = {
   force: changeFlags.force,
   "force-recreate": toggle("Replace the tasks, even if nothing has changed"),
   "no-recreate": toggle("Do not update services that already exist"),
-  "no-restore-point": changeFlags["no-restore-point"],
   scale: list("Override the number of replicas (format: SERVICE=NUMBER)", {}, checkScale),
   yes: toggle("Answer yes to every question, including whether to send untracked files", { short: "y" }),
 };

@@ -3,6 +3,7 @@
 import { splitCommand } from "../../../base/index.ts";
 import { parsePorts } from "../../../compose/index.ts";
 import { capabilitiesToCreate, type PortConfig, type ServiceSpec, withContainer } from "../../../docker/index.ts";
+import { restorePointLabel } from "../../../model/index.ts";
 import { serviceOperations } from "../../deploy/decide/operations.ts";
 import { wholeSpecPrefix, withPayloadIds } from "../../deploy/decide/specs.ts";
 import { withLoan } from "../../deploy/loan.ts";
@@ -75,7 +76,12 @@ function withFlags(
   const { CapabilityAdd, CapabilityDrop, Labels } = spec.TaskTemplate.ContainerSpec ?? {};
   const { added, dropped } = capabilitiesToCreate(flags["cap-add"] ?? [], flags["cap-drop"] ?? []);
   const labels: Record<string, string> = Object.fromEntries((flags.label ?? []).map((pair) => pair.split(/=(.*)/s, 2)));
-  const Spec = withContainer(ports ? { ...spec, EndpointSpec: { ...spec.EndpointSpec, Ports: ports } } : spec, {
+  const withFlags = {
+    ...spec,
+    ...(ports && { EndpointSpec: { ...spec.EndpointSpec, Ports: ports } }),
+    ...(flags["no-restore-point"] && { Labels: { ...spec.Labels, [restorePointLabel.name]: "off" } }),
+  };
+  const Spec = withContainer(withFlags, {
     Labels: { ...Labels, ...labels },
     CapabilityAdd: [...new Set([...(CapabilityAdd ?? []).filter((name) => !dropped.includes(name)), ...added])],
     CapabilityDrop: [...new Set([...(CapabilityDrop ?? []).filter((name) => !added.includes(name)), ...dropped])],

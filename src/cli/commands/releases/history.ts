@@ -48,9 +48,7 @@ export function stackHistoryText(stack: string, found: StackHistory, nowMs: numb
   return notes.length === 0 ? table : `${table}\n${notes.join("")}`;
 }
 
-function pointNotes({ Number: number, RestorePoints = [], Changed, RollbackTo }: StackRelease): readonly string[] {
-  // Its deploy has ended before the first change, so no rollback uses the points.
-  if (Changed.length === 0 && !RollbackTo) return [];
+function pointNotes({ Number: number, RestorePoints = [] }: StackRelease): readonly string[] {
   const stateOf = ({ State, Time = "", Error: error }: RestorePointInfo): string =>
     error
       ? `not saved, because ${error}`

@@ -31,6 +31,7 @@ export async function applyPlan(
   context: CommandContext,
   waiting?: Pick<DeployRequest, "command" | "until" | "monitorMs" | "timeoutMs" | "isQuiet"> & {
     readonly ownService?: string | undefined;
+    readonly beforeResult?: () => Promise<void>;
   },
   lost?: AbortSignal,
 ): Promise<Applied> {
@@ -58,6 +59,7 @@ export async function applyPlan(
       timeoutMs: waiting.timeoutMs,
       isQuiet: waiting.isQuiet,
       ownService: waiting.ownService,
+      beforeResult: waiting.beforeResult,
     },
     context,
   );

@@ -63,6 +63,8 @@ export interface DeploymentOptions<Change> {
   readonly monitorMs?: number | undefined;
   /** The service in whose container this command runs. */
   readonly ownService?: string | undefined;
+  /** Prints what belongs before the last line, once all services are done. */
+  readonly beforeResult?: (() => Promise<void>) | undefined;
 }
 
 interface Member<Change = DeployedChange> {
@@ -158,6 +160,7 @@ export class Deployment<Change extends DeployedChange> {
       if (await advance()) continue;
       if (this.#allMembers.every((member) => this.#isDone(member)) && !this.#awaitsJob()) {
         this.#show(true);
+        await this.#options.beforeResult?.();
         this.#printHints();
         await this.#awaitSites(poller, startMs);
         // Nothing is known about a service that was not awaited.

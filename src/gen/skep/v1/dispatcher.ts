@@ -757,7 +757,11 @@ export interface TaskAssignment {
     | number
     | undefined;
   /** For a task that may pull: the node gives a Compose project's image the tag of its file. */
-  readonly tagsImage?: boolean | undefined;
+  readonly tagsImage?:
+    | boolean
+    | undefined;
+  /** As in the task. While the task is held, `desired_state` is at most READY. */
+  readonly startHold?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -5958,6 +5962,7 @@ function createBaseTaskAssignment(): TaskAssignment {
     mountLogins: [],
     specVersion: undefined,
     tagsImage: undefined,
+    startHold: undefined,
   };
 }
 
@@ -6058,6 +6063,9 @@ export const TaskAssignment = {
     }
     if (message.tagsImage !== undefined) {
       writer.uint32(10640).bool(message.tagsImage);
+    }
+    if (message.startHold !== undefined) {
+      writer.uint32(11682).string(message.startHold);
     }
     writeUnknown(message, writer);
     return writer;
@@ -6297,6 +6305,13 @@ export const TaskAssignment = {
 
           message.tagsImage = reader.bool();
           continue;
+        case 1460:
+          if (tag !== 11682) {
+            break;
+          }
+
+          message.startHold = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -6368,6 +6383,7 @@ export const TaskAssignment = {
     message.mountLogins = object.mountLogins?.map((e) => ImageLogin.fromPartial(e)) || [];
     message.specVersion = object.specVersion ?? undefined;
     message.tagsImage = object.tagsImage ?? undefined;
+    message.startHold = object.startHold ?? undefined;
     return message;
   },
 };

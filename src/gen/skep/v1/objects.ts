@@ -8,6 +8,7 @@
 import Long from "long";
 import _m0 from "protobufjs/minimal.js";
 import { Timestamp } from "../../google/protobuf/timestamp.ts";
+import { AwaitedPoint, ServicePoints } from "./points.ts";
 import { JobSchedule } from "./schedule.ts";
 import {
   ClusterSpec,
@@ -572,6 +573,11 @@ export interface Service {
   readonly restartedFrom?: number | undefined;
   readonly restartedTo?: number | undefined;
   readonly errorWarning?: ErrorWarning | undefined;
+  readonly awaitedPoint?:
+    | AwaitedPoint
+    | undefined;
+  /** The last restore points of a service that has no release to keep them. */
+  readonly ownPoints?: ServicePoints | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -815,7 +821,11 @@ export interface Task {
     | undefined;
   /** Only with Compose's defaults. */
   readonly identity?: ReplicaIdentity | undefined;
-  readonly stopOverride?: StopOverride | undefined;
+  readonly stopOverride?:
+    | StopOverride
+    | undefined;
+  /** A word of `StartHold`. Absent: the task never waited for a restore point. */
+  readonly startHold?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -3779,6 +3789,8 @@ function createBaseService(): Service {
     restartedFrom: undefined,
     restartedTo: undefined,
     errorWarning: undefined,
+    awaitedPoint: undefined,
+    ownPoints: undefined,
   };
 }
 
@@ -3870,6 +3882,12 @@ export const Service = {
     }
     if (message.errorWarning !== undefined) {
       ErrorWarning.encode(message.errorWarning, writer.uint32(10322).fork()).ldelim();
+    }
+    if (message.awaitedPoint !== undefined) {
+      AwaitedPoint.encode(message.awaitedPoint, writer.uint32(11682).fork()).ldelim();
+    }
+    if (message.ownPoints !== undefined) {
+      ServicePoints.encode(message.ownPoints, writer.uint32(11690).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -4085,6 +4103,20 @@ export const Service = {
 
           message.errorWarning = ErrorWarning.decode(reader, reader.uint32());
           continue;
+        case 1460:
+          if (tag !== 11682) {
+            break;
+          }
+
+          message.awaitedPoint = AwaitedPoint.decode(reader, reader.uint32());
+          continue;
+        case 1461:
+          if (tag !== 11690) {
+            break;
+          }
+
+          message.ownPoints = ServicePoints.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4152,6 +4184,12 @@ export const Service = {
     message.restartedTo = object.restartedTo ?? undefined;
     message.errorWarning = (object.errorWarning !== undefined && object.errorWarning !== null)
       ? ErrorWarning.fromPartial(object.errorWarning)
+      : undefined;
+    message.awaitedPoint = (object.awaitedPoint !== undefined && object.awaitedPoint !== null)
+      ? AwaitedPoint.fromPartial(object.awaitedPoint)
+      : undefined;
+    message.ownPoints = (object.ownPoints !== undefined && object.ownPoints !== null)
+      ? ServicePoints.fromPartial(object.ownPoints)
       : undefined;
     return message;
   },
@@ -5540,6 +5578,7 @@ function createBaseTask(): Task {
     groupEpoch: undefined,
     identity: undefined,
     stopOverride: undefined,
+    startHold: undefined,
   };
 }
 
@@ -5625,6 +5664,9 @@ export const Task = {
     }
     if (message.stopOverride !== undefined) {
       StopOverride.encode(message.stopOverride, writer.uint32(7530).fork()).ldelim();
+    }
+    if (message.startHold !== undefined) {
+      writer.uint32(11682).string(message.startHold);
     }
     writeUnknown(message, writer);
     return writer;
@@ -5826,6 +5868,13 @@ export const Task = {
 
           message.stopOverride = StopOverride.decode(reader, reader.uint32());
           continue;
+        case 1460:
+          if (tag !== 11682) {
+            break;
+          }
+
+          message.startHold = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -5880,6 +5929,7 @@ export const Task = {
     message.stopOverride = (object.stopOverride !== undefined && object.stopOverride !== null)
       ? StopOverride.fromPartial(object.stopOverride)
       : undefined;
+    message.startHold = object.startHold ?? undefined;
     return message;
   },
 };

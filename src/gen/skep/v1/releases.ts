@@ -10,6 +10,7 @@ import _m0 from "protobufjs/minimal.js";
 import { Timestamp } from "../../google/protobuf/timestamp.ts";
 import { Rights } from "./access.ts";
 import { Meta } from "./objects.ts";
+import { RestorePoint } from "./points.ts";
 import { DeployedFiles, ProjectDeclaration } from "./projects.ts";
 
 export const protobufPackage = "skep.v1";
@@ -58,34 +59,6 @@ export interface Release {
   readonly pending: readonly string[];
   /** The data as it was before this release changed it. */
   readonly points: readonly RestorePoint[];
-  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
-}
-
-/** One volume or directory at one instant. Without `snapshot`, `aside` and `error`, the leader is still working on it. */
-export interface RestorePoint {
-  readonly volume: string;
-  /** Absent: no consistent copy exists yet. */
-  readonly at:
-    | Timestamp
-    | undefined;
-  /** The node that has the copy. */
-  readonly nodeId: string;
-  /** The transfer whose staging copy has the files until they are uploaded. */
-  readonly run: string;
-  /** restic's id. */
-  readonly snapshot?:
-    | string
-    | undefined;
-  /** The set-aside copy with the data that a rollback has replaced. Empty: there were no files. */
-  readonly aside?:
-    | string
-    | undefined;
-  /** Why the point does not exist. */
-  readonly error?:
-    | string
-    | undefined;
-  /** `snapshot` is a restore point in the volume's pool on that node, and is not uploaded. */
-  readonly isInPool?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -173,6 +146,8 @@ export interface StartedDeploy {
   readonly wasConverged: boolean;
   /** The services that the deploy has changed, as they were before. An empty `service_id`: the deploy created it. */
   readonly replaced: readonly ReleasedService[];
+  /** The deploy has --no-restore-point. */
+  readonly skipsPoints?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -181,6 +156,8 @@ export interface DeployedService {
   readonly after: readonly string[];
   /** The deploy has yet to send the service. */
   readonly isPending: boolean;
+  /** The tag of its image has moved, which no spec shows. */
+  readonly hasMovedTag?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -556,139 +533,6 @@ export const Release = {
     message.awaitsStart = object.awaitsStart ?? undefined;
     message.pending = object.pending?.map((e) => e) || [];
     message.points = object.points?.map((e) => RestorePoint.fromPartial(e)) || [];
-    return message;
-  },
-};
-
-function createBaseRestorePoint(): RestorePoint {
-  return {
-    volume: "",
-    at: undefined,
-    nodeId: "",
-    run: "",
-    snapshot: undefined,
-    aside: undefined,
-    error: undefined,
-    isInPool: undefined,
-  };
-}
-
-export const RestorePoint = {
-  encode(message: RestorePoint, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
-    if (message.volume !== "") {
-      writer.uint32(10).string(message.volume);
-    }
-    if (message.at !== undefined) {
-      Timestamp.encode(message.at, writer.uint32(18).fork()).ldelim();
-    }
-    if (message.nodeId !== "") {
-      writer.uint32(26).string(message.nodeId);
-    }
-    if (message.run !== "") {
-      writer.uint32(34).string(message.run);
-    }
-    if (message.snapshot !== undefined) {
-      writer.uint32(42).string(message.snapshot);
-    }
-    if (message.aside !== undefined) {
-      writer.uint32(50).string(message.aside);
-    }
-    if (message.error !== undefined) {
-      writer.uint32(58).string(message.error);
-    }
-    if (message.isInPool !== undefined) {
-      writer.uint32(64).bool(message.isInPool);
-    }
-    writeUnknown(message, writer);
-    return writer;
-  },
-
-  decode(input: _m0.Reader | Uint8Array, length?: number): RestorePoint {
-    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
-    let end = length === undefined ? reader.len : reader.pos + length;
-    const message = createBaseRestorePoint() as any;
-    while (reader.pos < end) {
-      const tag = reader.uint32();
-      switch (tag >>> 3) {
-        case 1:
-          if (tag !== 10) {
-            break;
-          }
-
-          message.volume = reader.string();
-          continue;
-        case 2:
-          if (tag !== 18) {
-            break;
-          }
-
-          message.at = Timestamp.decode(reader, reader.uint32());
-          continue;
-        case 3:
-          if (tag !== 26) {
-            break;
-          }
-
-          message.nodeId = reader.string();
-          continue;
-        case 4:
-          if (tag !== 34) {
-            break;
-          }
-
-          message.run = reader.string();
-          continue;
-        case 5:
-          if (tag !== 42) {
-            break;
-          }
-
-          message.snapshot = reader.string();
-          continue;
-        case 6:
-          if (tag !== 50) {
-            break;
-          }
-
-          message.aside = reader.string();
-          continue;
-        case 7:
-          if (tag !== 58) {
-            break;
-          }
-
-          message.error = reader.string();
-          continue;
-        case 8:
-          if (tag !== 64) {
-            break;
-          }
-
-          message.isInPool = reader.bool();
-          continue;
-      }
-      if ((tag & 7) === 4 || tag === 0) {
-        break;
-      }
-      readUnknown(message, reader, tag);
-    }
-    return message;
-  },
-
-  create(base?: DeepPartial<RestorePoint>): RestorePoint {
-    return RestorePoint.fromPartial(base ?? {});
-  },
-  fromPartial(object: DeepPartial<RestorePoint>): RestorePoint {
-    const message = createBaseRestorePoint() as any;
-    copyUnknown(object, message);
-    message.volume = object.volume ?? "";
-    message.at = (object.at !== undefined && object.at !== null) ? Timestamp.fromPartial(object.at) : undefined;
-    message.nodeId = object.nodeId ?? "";
-    message.run = object.run ?? "";
-    message.snapshot = object.snapshot ?? undefined;
-    message.aside = object.aside ?? undefined;
-    message.error = object.error ?? undefined;
-    message.isInPool = object.isInPool ?? undefined;
     return message;
   },
 };
@@ -1168,7 +1012,7 @@ export const StackLock = {
 };
 
 function createBaseStartedDeploy(): StartedDeploy {
-  return { services: [], wasConverged: false, replaced: [] };
+  return { services: [], wasConverged: false, replaced: [], skipsPoints: undefined };
 }
 
 export const StartedDeploy = {
@@ -1181,6 +1025,9 @@ export const StartedDeploy = {
     }
     for (const v of message.replaced) {
       ReleasedService.encode(v!, writer.uint32(11442).fork()).ldelim();
+    }
+    if (message.skipsPoints !== undefined) {
+      writer.uint32(11680).bool(message.skipsPoints);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1214,6 +1061,13 @@ export const StartedDeploy = {
 
           message.replaced.push(ReleasedService.decode(reader, reader.uint32()));
           continue;
+        case 1460:
+          if (tag !== 11680) {
+            break;
+          }
+
+          message.skipsPoints = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1232,12 +1086,13 @@ export const StartedDeploy = {
     message.services = object.services?.map((e) => DeployedService.fromPartial(e)) || [];
     message.wasConverged = object.wasConverged ?? false;
     message.replaced = object.replaced?.map((e) => ReleasedService.fromPartial(e)) || [];
+    message.skipsPoints = object.skipsPoints ?? undefined;
     return message;
   },
 };
 
 function createBaseDeployedService(): DeployedService {
-  return { name: "", after: [], isPending: false };
+  return { name: "", after: [], isPending: false, hasMovedTag: undefined };
 }
 
 export const DeployedService = {
@@ -1250,6 +1105,9 @@ export const DeployedService = {
     }
     if (message.isPending !== false) {
       writer.uint32(24).bool(message.isPending);
+    }
+    if (message.hasMovedTag !== undefined) {
+      writer.uint32(11680).bool(message.hasMovedTag);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1283,6 +1141,13 @@ export const DeployedService = {
 
           message.isPending = reader.bool();
           continue;
+        case 1460:
+          if (tag !== 11680) {
+            break;
+          }
+
+          message.hasMovedTag = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1301,6 +1166,7 @@ export const DeployedService = {
     message.name = object.name ?? "";
     message.after = object.after?.map((e) => e) || [];
     message.isPending = object.isPending ?? false;
+    message.hasMovedTag = object.hasMovedTag ?? undefined;
     return message;
   },
 };

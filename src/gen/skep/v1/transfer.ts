@@ -86,6 +86,8 @@ export const TransferStep = {
   TAKE_POINT: 62,
   /** READ_POINT - Sends an entry of a restore point, or its listing. */
   READ_POINT: 63,
+  /** RESUME - Ends a pause that `hold_ms` has extended. */
+  RESUME: 69,
   /** STANDBY_LIST - On any node. Reports its snapshots of one standby, or without an id of all, and the space for another. */
   STANDBY_LIST: 70,
   /** STANDBY_SNAPSHOT - On the home. Takes a snapshot unless the pool still equals `base`, and deletes all others but `base`. */
@@ -134,6 +136,7 @@ export namespace TransferStep {
   export type POOL_SWITCH = typeof TransferStep.POOL_SWITCH;
   export type TAKE_POINT = typeof TransferStep.TAKE_POINT;
   export type READ_POINT = typeof TransferStep.READ_POINT;
+  export type RESUME = typeof TransferStep.RESUME;
   export type STANDBY_LIST = typeof TransferStep.STANDBY_LIST;
   export type STANDBY_SNAPSHOT = typeof TransferStep.STANDBY_SNAPSHOT;
   export type STANDBY_SEND = typeof TransferStep.STANDBY_SEND;
@@ -262,6 +265,10 @@ export interface TransferOrder {
   /** READ_POINT: `children` or `all` lists the entry with that much of its content. Absent: the content is sent. */
   readonly listingDepth?:
     | string
+    | undefined;
+  /** SNAPSHOT, TAKE_POINT: the paused writers stay paused after the step, until RESUME or for this long. */
+  readonly holdMs?:
+    | number
     | undefined;
   /** The STANDBY steps. */
   readonly standby?: StandbyOrder | undefined;
@@ -543,6 +550,10 @@ export interface TransferResult {
   readonly replicaHostnames?:
     | string
     | undefined;
+  /** SNAPSHOT, TAKE_POINT: writers are still paused, as `hold_ms` has asked. */
+  readonly isHeld?:
+    | boolean
+    | undefined;
   /** The STANDBY steps. */
   readonly standby?: StandbyReport | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
@@ -631,6 +642,7 @@ function createBaseTransferOrder(): TransferOrder {
     pool: undefined,
     pointOf: undefined,
     listingDepth: undefined,
+    holdMs: undefined,
     standby: undefined,
   };
 }
@@ -741,6 +753,9 @@ export const TransferOrder = {
     }
     if (message.listingDepth !== undefined) {
       writer.uint32(2258).string(message.listingDepth);
+    }
+    if (message.holdMs !== undefined) {
+      writer.uint32(2320).uint64(message.holdMs);
     }
     if (message.standby !== undefined) {
       StandbyOrder.encode(message.standby, writer.uint32(11762).fork()).ldelim();
@@ -1007,6 +1022,13 @@ export const TransferOrder = {
 
           message.listingDepth = reader.string();
           continue;
+        case 290:
+          if (tag !== 2320) {
+            break;
+          }
+
+          message.holdMs = longToNumber(reader.uint64() as Long);
+          continue;
         case 1470:
           if (tag !== 11762) {
             break;
@@ -1088,6 +1110,7 @@ export const TransferOrder = {
     message.pool = object.pool ?? undefined;
     message.pointOf = object.pointOf ?? undefined;
     message.listingDepth = object.listingDepth ?? undefined;
+    message.holdMs = object.holdMs ?? undefined;
     message.standby = (object.standby !== undefined && object.standby !== null)
       ? StandbyOrder.fromPartial(object.standby)
       : undefined;
@@ -2725,6 +2748,7 @@ function createBaseTransferResult(): TransferResult {
     donePaths: [],
     leftPaths: {},
     replicaHostnames: undefined,
+    isHeld: undefined,
     standby: undefined,
   };
 }
@@ -2808,6 +2832,9 @@ export const TransferResult = {
     });
     if (message.replicaHostnames !== undefined) {
       writer.uint32(2082).string(message.replicaHostnames);
+    }
+    if (message.isHeld !== undefined) {
+      writer.uint32(2320).bool(message.isHeld);
     }
     if (message.standby !== undefined) {
       StandbyReport.encode(message.standby, writer.uint32(11762).fork()).ldelim();
@@ -3011,6 +3038,13 @@ export const TransferResult = {
 
           message.replicaHostnames = reader.string();
           continue;
+        case 290:
+          if (tag !== 2320) {
+            break;
+          }
+
+          message.isHeld = reader.bool();
+          continue;
         case 1470:
           if (tag !== 11762) {
             break;
@@ -3074,6 +3108,7 @@ export const TransferResult = {
       {},
     );
     message.replicaHostnames = object.replicaHostnames ?? undefined;
+    message.isHeld = object.isHeld ?? undefined;
     message.standby = (object.standby !== undefined && object.standby !== null)
       ? StandbyReport.fromPartial(object.standby)
       : undefined;

@@ -6,14 +6,14 @@ import {
   type BackupPlan,
   isDataStep,
   isOpenPoint,
-  type StoredPoint,
+  type OwnedPoint,
   type View,
 } from "../../../store/index.ts";
 import type { Situation, Work } from "../due.ts";
 
 export interface PointDecision {
   readonly starts: readonly Work[];
-  readonly failures: readonly (StoredPoint & { readonly error: string })[];
+  readonly failures: readonly (OwnedPoint & { readonly error: string })[];
   /** No other backup or check may work on these volumes, because it would delay a point, or remove its copy. */
   readonly reserved: ReadonlySet<string>;
 }
@@ -28,7 +28,7 @@ export function decidePoints(
   const uploading = new Set(open.flatMap(({ at, volume }) => (at ? volume : [])));
   const failures: PointDecision["failures"][number][] = [];
   const starts: Work[] = [];
-  const runs = Map.groupBy(open, ({ release, run, volume }) => `${release.id} ${run || planOf.get(volume)?.group}`);
+  const runs = Map.groupBy(open, ({ owner, run, volume }) => `${owner} ${run || planOf.get(volume)?.group}`);
   for (const points of runs.values()) {
     const [first] = points;
     const error = points.map((each) => obstacleOf(view, each, planOf.get(each.volume))).find(Boolean);
@@ -54,12 +54,11 @@ export function decidePoints(
   };
 }
 
-function obstacleOf(view: View, { at, volume, nodeId, release }: StoredPoint, plan?: BackupPlan): string | undefined {
+function obstacleOf(view: View, { at, volume, nodeId }: OwnedPoint, plan?: BackupPlan): string | undefined {
   const settings = view.cluster?.backups;
   if (settings?.isSuspended !== false) return `backups are ${settings ? "suspended" : "off"}`;
   if (plan?.row === undefined) return `${dataName(volume)} was removed`;
   if (at) return plan.row.home === nodeId ? undefined : `${dataName(volume)} was moved before its upload`;
-  if (view.table("stackLock").get(release.stack)?.release !== release.number) return "its deploy ended first";
   const { blocker } = plan;
   return blocker && blocker.kind !== "brief"
     ? `${dataName(volume)} cannot be backed up, because ${blocker.text}`
@@ -67,7 +66,7 @@ function obstacleOf(view: View, { at, volume, nodeId, release }: StoredPoint, pl
 }
 
 /** A dump has no local copy, and may have no command that loads it. Neither files nor an old copy answer a request. */
-function asFiles(plan: BackupPlan, point: StoredPoint | undefined): BackupPlan {
+function asFiles(plan: BackupPlan, point: OwnedPoint | undefined): BackupPlan {
   const { dump, record } = plan;
   const unasked = { ...record, requested: record.answered };
   return { ...plan, dump: undefined, skipsDump: dump !== undefined, record: dump || point?.at ? unasked : record };

@@ -1,19 +1,23 @@
 // Takes a deploy's restore points of data in a pool. One snapshot holds them all, and nothing is uploaded.
 
 import { isKind, messageOf, newId, type Random, SwarmError, wallTime } from "../../../base/index.ts";
-import type { RestorePoint } from "../../../gen/skep/v1/releases.ts";
+import { NodeState } from "../../../gen/skep/v1/objects.ts";
+import type { RestorePoint } from "../../../gen/skep/v1/points.ts";
 import { TransferStep } from "../../../gen/skep/v1/transfer.ts";
+import { dataName } from "../../../model/index.ts";
 import {
   allPoints,
   changePoints,
   isOpenPoint,
   LeaderLoop,
+  type OwnedPoint,
+  pointsIn,
   type RowChange,
-  type StoredPoint,
   type WriterModules,
 } from "../../../store/index.ts";
 import type { TransferJobs } from "../../volumes/transfer/index.ts";
 import { storedText } from "../records.ts";
+import { holdMsMax, untilDue, untilStarted } from "./last-moment.ts";
 
 /** A container that starts or ends spoils a pause. */
 const triesMax = 3;
@@ -25,47 +29,55 @@ interface Modules extends WriterModules {
 }
 
 export class PoolPointTaker extends LeaderLoop<Modules> {
-  readonly tables = ["release"] as const;
+  readonly tables = ["release", "service"] as const;
   readonly #jobs = this.newJobs(jobsMax);
 
   override onChanges(changes: readonly RowChange[]): void {
-    if (changes.some(({ table, row }) => table === "release" && row?.points.some(isDue))) this.wakeup.notify();
+    if (changes.some((change) => pointsIn(change).some(isOpenInPool))) this.wakeup.notify();
   }
 
   async work(): Promise<void> {
     const { store, writer } = this.modules;
-    const keyOf = ({ release, volume }: StoredPoint): string => {
+    const keyOf = ({ owner, volume }: OwnedPoint): string => {
       const row = store.table("volume").get(volume);
-      return `${release.id} ${row?.home} ${row?.pool?.name}`;
+      return `${owner} ${row?.home} ${row?.pool?.name}`;
     };
-    for (const [key, points] of Map.groupBy(allPoints(store).filter(isDue), keyOf))
-      this.#jobs.start(key, async (signal) => {
-        const volumes = points.map(({ volume }) => volume);
-        const outcome = await this.#take(points, signal).catch((error: unknown) => ({
-          error: storedText(messageOf(error)),
-        }));
-        signal.throwIfAborted();
-        await writer.update((tx) => changePoints(tx, points[0]?.release.id ?? "", volumes, outcome));
-      });
+    for (const [key, points] of Map.groupBy(allPoints(store).filter(isOpenInPool), keyOf)) {
+      const [point] = points;
+      const volumes = points.map(({ volume }) => volume);
+      if (point === undefined) continue;
+      this.#jobs.start(key, (signal) =>
+        this.#take(point, volumes, signal).catch((error: unknown) => {
+          signal.throwIfAborted();
+          return writer.update((tx) => changePoints(tx, point, volumes, { error: storedText(messageOf(error)) }));
+        }),
+      );
+    }
   }
 
-  async #take(points: readonly StoredPoint[], signal: AbortSignal): Promise<Partial<RestorePoint>> {
-    const { store, jobs, random, clock } = this.modules;
-    const [volume = "", ...companions] = points.map((each) => each.volume);
-    const { stack = "", number } = points[0]?.release ?? {};
+  async #take(point: OwnedPoint, volumes: readonly string[], signal: AbortSignal): Promise<void> {
+    const { store, writer, jobs, random, clock } = this.modules;
+    const [volume = "", ...companions] = volumes;
     const nodeId = store.table("volume").get(volume)?.home ?? "";
+    if (store.table("node").get(nodeId)?.status?.state === NodeState.DOWN)
+      throw new SwarmError("Unavailable", `the home node of ${dataName(volume)} is down`);
+    await untilDue(point, volumes, this.modules, signal);
     for (let count = 1; ; count++) {
-      const order = { step: TransferStep.TAKE_POINT, volume, companions, moveId: newId(random) } as const;
-      const { saved } = await jobs.run(nodeId, order, signal).catch((error: unknown) => {
+      const key = { volume, moveId: newId(random) };
+      const order = { ...key, step: TransferStep.TAKE_POINT, companions, holdMs: holdMsMax } as const;
+      const result = await jobs.run(nodeId, order, signal).catch((error: unknown) => {
         if (count >= triesMax || !isKind(error, "Aborted")) throw error;
-        return { saved: undefined };
       });
-      // The next deploy may have migrated the data by now.
-      if (store.table("stackLock").get(stack)?.release !== number)
-        throw new SwarmError("Aborted", "its deploy ended first");
-      if (saved) return { snapshot: saved.id, nodeId, at: wallTime(clock.now()) };
+      if (result?.saved === undefined) continue;
+      const taken = { snapshot: result.saved.id, nodeId, at: wallTime(clock.now()) };
+      await writer.update((tx) => changePoints(tx, point, volumes, taken));
+      if (!result.isHeld) return;
+      await untilStarted(point, this.modules, signal);
+      // The node ends the pause by itself a little later.
+      await jobs.run(nodeId, { ...key, step: TransferStep.RESUME }, signal).catch(() => undefined);
+      return;
     }
   }
 }
 
-const isDue = (point: RestorePoint): boolean => point.isInPool === true && isOpenPoint(point);
+const isOpenInPool = (point: RestorePoint): boolean => point.isInPool === true && isOpenPoint(point);

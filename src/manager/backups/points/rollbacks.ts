@@ -9,7 +9,8 @@
 
 import { isKind, messageOf, SwarmError, sleep, truncate, wallTime } from "../../../base/index.ts";
 import { NodeState } from "../../../gen/skep/v1/objects.ts";
-import { RestorePoint, type StackLock } from "../../../gen/skep/v1/releases.ts";
+import { RestorePoint } from "../../../gen/skep/v1/points.ts";
+import { type StackLock } from "../../../gen/skep/v1/releases.ts";
 import { dataName, isOnNode, nodeName, stopTimeoutMs } from "../../../model/index.ts";
 import {
   allPoints,
@@ -19,7 +20,6 @@ import {
   isOpenPoint,
   LeaderLoop,
   type LoopModules,
-  type StoredPoint,
   type Transaction,
   taskSpecOf,
 } from "../../../store/index.ts";
@@ -87,7 +87,7 @@ export class DataRollbacks extends LeaderLoop<Modules> {
       await sleep(clock, pollMs, signal);
     const orders: RestoreOrder[] = [];
     for (const { id, name } of steps) {
-      const point = own().find(({ release, volume }) => release.id === id && volume === name);
+      const point = own().find(({ owner, volume }) => owner === id && volume === name);
       if (point === undefined || point.error !== undefined)
         throw new SwarmError("NotFound", `${dataName(name)} was not saved: ${point?.error ?? "its release is gone"}`);
       const order = await this.#orderOf(point, lock.token, signal);
@@ -101,7 +101,7 @@ export class DataRollbacks extends LeaderLoop<Modules> {
   }
 
   /** Says how a point gets into a staging copy. Each source of points has its case here. */
-  async #orderOf(point: StoredPoint, moveId: string, signal: AbortSignal): Promise<Omit<RestoreOrder, "moveId">> {
+  async #orderOf(point: RestorePoint, moveId: string, signal: AbortSignal): Promise<Omit<RestoreOrder, "moveId">> {
     const { store, recovery, copier } = this.modules;
     const { volume, snapshot, aside, nodeId: from } = point;
     const to = store.table("volume").get(volume)?.home || from;

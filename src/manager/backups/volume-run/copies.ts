@@ -41,8 +41,8 @@ export class Copies {
     }
   }
 
-  /** Fills the staging copies. A target that does not answer costs the tasks no pause. */
-  async copy(members: readonly Member[], claimed: Promise<void>): Promise<Instant> {
+  /** Fills the staging copies. The last pass waits for `mayPause`. With `holdMs`, the writers stay paused after it. */
+  async copy(members: readonly Member[], mayPause: () => Promise<void>, holdMs?: number): Promise<Instant> {
     const { random, clock, log, progress } = this.#context;
     const mayStop =
       new Set(members.map(({ plan }) => plan.service?.id)).size === 1 &&
@@ -51,13 +51,14 @@ export class Copies {
     const [volume = "", ...companions] = members.map(({ plan }) => plan.id);
     const snapshot = new StagingSnapshot({
       step: async (order) => {
-        if (order.quiesce) await claimed;
+        if (order.quiesce) await mayPause();
         requestedMs = Math.floor(clock.now());
-        return this.#home.step(volume, { ...order, companions, parents: this.#home.parents });
+        return this.#home.step(volume, { ...order, companions, holdMs, parents: this.#home.parents });
       },
       progress: () => progress("copying"),
       random,
-      skipsIdlePause: true,
+      // An idle writer may write at any moment before the pause would end.
+      skipsIdlePause: holdMs === undefined,
       refuseStop: (why) => {
         if (why.code !== "long-pause") return why;
         return mayStop ? undefined : new SwarmError(why.kind, `${why.message}. ${pauseRemedy}`, { code: why.code });
@@ -67,7 +68,8 @@ export class Copies {
     // @log The backup was overdue, and the volume changes too fast for a pause. A dump needs neither.
     if (whyStopped) log.warn("tasks were stopped for a backup", { volume, reason: whyStopped });
     // The request's latency makes this time too early at worst, so no later write seems to be in the backup.
-    return { timeMs: requestedMs + (result.copiedAfterMs ?? 0), pauseMs: this.pauseOf(volume, result) };
+    const timeMs = requestedMs + (result.copiedAfterMs ?? 0);
+    return { timeMs, pauseMs: this.pauseOf(volume, result), isHeld: result.isHeld };
   }
 
   async draft(volumes: readonly string[]): Promise<TransferResult> {

@@ -19,6 +19,8 @@ export type Report = (plan: BackupPlan, outcome: Outcome) => Promise<void>;
 export interface Instant {
   readonly timeMs: number;
   readonly pauseMs: number;
+  /** The writers are still paused. */
+  readonly isHeld?: boolean | undefined;
 }
 
 export function outcomeOf(saving: Promise<LastSnapshot>): Promise<Outcome> {

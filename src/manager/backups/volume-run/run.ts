@@ -7,16 +7,17 @@
 // If a pause would be too long, each service gets its own. A service that is still too busy fails its backup, until
 // that is overdue. Then its containers are stopped for the last pass of a staging copy.
 //
-// A restore point lets its deploy go on as soon as the staging copies are complete. From then on they are the only
+// A restore point lets its tasks start as soon as the staging copies are complete. From then on they are the only
 // source: they outlast a failed upload and a change of leader, and no other way of saving replaces them.
 
 import { atMost, hasErrorCode, isKind, messageOf, millis, SwarmError, sleep, wallTime } from "../../../base/index.ts";
 import type { BackupSource, LastSnapshot } from "../../../gen/skep/v1/backup_record.ts";
 import { type DumpCommand, TransferStep } from "../../../gen/skep/v1/transfer.ts";
 import { nodeRepository, withPipefail } from "../../../model/index.ts";
-import { type BackupPlan, backupPlansOf, changePoints, isInPool } from "../../../store/index.ts";
+import { type BackupPlan, backupPlansOf, changePoints, isInPool, type OwnedPoint } from "../../../store/index.ts";
 import type { Work } from "../due.ts";
 import { dumpTaskOf } from "../dump-task.ts";
+import { holdMsMax, untilDue, untilStarted } from "../points/last-moment.ts";
 import type { RunContext } from "../run.ts";
 import { Displaced } from "../target.ts";
 import { Copies, type Room } from "./copies.ts";
@@ -80,19 +81,20 @@ export class VolumeRun {
       throw new SwarmError("Unavailable", `the backup target did not respond within ${claimWaitMs / 1_000} s`);
   }
 
-  /** Stores the time of the points, which lets their deploy go on, and uploads their copies. */
+  /** Stores the time of the points, which lets their tasks start, and uploads their copies. */
   async #uploadPoints(instant: Instant, claimed: Promise<void>): Promise<void> {
     const { writer, pacing, signal } = this.#context;
     const { plans, point } = this.#work;
     const volumes = plans.map(({ id }) => id);
     for (const id of volumes) this.#home.kept.add(id);
     const copied = { at: wallTime(instant.timeMs), run: this.#home.moveId, nodeId: this.#home.id };
-    if (point && !point.at) await writer.update((tx) => changePoints(tx, point.release.id, volumes, copied));
+    if (point && !point.at) await writer.update((tx) => changePoints(tx, point, volumes, copied));
     // A node that has lost its leader keeps a copy only if a step asks for it soon.
     else
       await Promise.allSettled(
         volumes.map((id) => this.#home.step(id, { step: TransferStep.PREPARE, isSnapshot: true })),
       );
+    if (point && instant.isHeld) await this.#endPause(point);
     for (const plan of plans) {
       const outcome = await outcomeOf(claimed.then(() => this.#uploadPoint(plan, instant)));
       const error = "error" in outcome ? outcome.error : undefined;
@@ -103,6 +105,26 @@ export class VolumeRun {
       if (!keepsCopy) this.#home.kept.delete(plan.id);
       this.#outcomes.set(plan, "error" in outcome ? { error, keepsCopy } : outcome);
     }
+  }
+
+  async #endPause(point: OwnedPoint): Promise<void> {
+    await untilStarted(point, this.#context, this.#context.signal);
+    // The node ends the pause by itself a little later.
+    const result = await this.#home.step(point.volume, { step: TransferStep.RESUME }).catch(() => undefined);
+    if (result) this.#copies.pauseOf(point.volume, result);
+  }
+
+  /** A target that does not answer costs the tasks no pause, and a restore point is taken at the last moment. */
+  async #untilPauseIsDue(claimed: Promise<void>): Promise<void> {
+    const { point, plans } = this.#work;
+    await claimed;
+    if (point)
+      await untilDue(
+        point,
+        plans.map(({ id }) => id),
+        this.#context,
+        this.#context.signal,
+      );
   }
 
   async #uploadPoint(plan: BackupPlan, instant: Instant): Promise<LastSnapshot> {
@@ -219,7 +241,11 @@ export class VolumeRun {
   /** Fails for all members if one copy loses its room, because their backups must show one moment. */
   async #saveCopies(members: readonly Member[], claimed: Promise<void>, room: Room): Promise<Map<Member, Outcome>> {
     await this.#copies.requireRoom(members, room);
-    const instant = await this.#copies.copy(members, claimed);
+    const instant = await this.#copies.copy(
+      members,
+      () => this.#untilPauseIsDue(claimed),
+      this.#work.point && holdMsMax,
+    );
     const outcomes = new Map<Member, Outcome>();
     if (this.#work.point) return this.#uploadPoints(instant, claimed).then(() => outcomes);
     for (const member of members) {
@@ -234,7 +260,7 @@ export class VolumeRun {
     const { signal } = this.#context;
     const volumes = members.map(({ plan }) => plan.id);
     await this.#home.cleanUp(signal);
-    await claimed;
+    await this.#untilPauseIsDue(claimed);
     const result = await this.#copies.draft(volumes);
     const pauseMs = this.#copies.pauseOf(volumes.join(", "), result);
     const outcomes = new Map<Member, Outcome>();

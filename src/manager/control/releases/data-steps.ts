@@ -1,7 +1,8 @@
 // The writes of a rollback that restores data. The stack is stopped while the data is swapped, and the steps that follow
 // start it again, so neither release ever runs on the other's data.
 
-import { type RestorePoint, RollbackStep, type StackLock } from "../../../gen/skep/v1/releases.ts";
+import { type RestorePoint } from "../../../gen/skep/v1/points.ts";
+import { RollbackStep, type StackLock } from "../../../gen/skep/v1/releases.ts";
 import { isStopped, isTerminal, stateOf, withStop } from "../../../model/index.ts";
 import { isDataStep, type Transaction } from "../../../store/index.ts";
 import { memberOf, Stack } from "./stack.ts";

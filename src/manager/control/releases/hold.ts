@@ -83,7 +83,7 @@ export function otherManualCommit(stack: Stack, { commit }: ReleaseOrigin): Rele
 
 /** Names the changes by hand that a deploy replaces. `rotated`: the secrets and configs that it gives new content. */
 export function droppedHotfixes(before: Stack, after: Stack, rotated: readonly string[]): readonly string[] {
-  return before.differences().flatMap(({ name, changes }) => {
+  return before.hotfixes().flatMap(({ name, changes }) => {
     const old = before.services.get(name);
     const next = after.services.get(name);
     if (!old !== !next && changes[0] === (old ? "added" : "removed"))

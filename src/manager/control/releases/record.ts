@@ -52,8 +52,6 @@ export function recordWrite<T>(tx: Transaction, lock: StackLock, write: () => T)
     const old = before.services.get(name);
     const now = after.services.get(name);
     if (returned.includes(name)) return false;
-    // The same job migrates the data again after a rollback has restored it.
-    if (now && before.release(lock.release)?.points[0] && after.runsOnce(now)) return true;
     return lock.rollback || !old || !now || releaseChanges(before.specOf(old), after.specOf(now)).length > 0;
   });
   const changed = [...new Set([...respecified, ...ofSites])];
@@ -74,6 +72,14 @@ export function recordWrite<T>(tx: Transaction, lock: StackLock, write: () => T)
   };
   tx.put("stackLock", { ...lock, deploy, release: release?.number ?? 0 });
   return result;
+}
+
+/** Counts a service as changed although its spec may be the same, as that of a job that migrates again after a rollback. */
+export function addToRelease(tx: Transaction, lock: StackLock, name: string): void {
+  const stack = new Stack(tx, lock.id);
+  const release = stack.release(lock.release) ?? openRelease(tx, stack, lock);
+  tx.put("release", withChanges(release, [name], stack, lock));
+  tx.put("stackLock", { ...lock, release: release.number });
 }
 
 /**
@@ -206,7 +212,7 @@ export function endLock(tx: Transaction, lock: StackLock, result?: ReleaseResult
 function recordRefusal(tx: Transaction, { name, releases: [newest] }: Stack, { origin }: StackLock): void {
   if (newest?.result !== "converged") return markRefusal(tx, name, true);
   addRelease(tx, name, { origin, result: "failed", services: newest.services });
-  for (const { id } of surplus(releasesOf(tx, name))) tx.delete("release", id);
+  dropSurplus(tx, name);
 }
 
 /** Notes whether the last deploy ended without a change and without a release, so that a rollback has nothing to undo. */
@@ -222,7 +228,11 @@ export function abortLock(tx: Transaction, lock: StackLock, result?: ReleaseResu
   if (lock.release === 0 && !lock.isRemoval && !lock.isRun) markRefusal(tx, lock.id, true);
 }
 
-function addRelease(tx: Transaction, stack: string, fields: Partial<Release> & { result: ReleaseResult }): Release {
+export function addRelease(
+  tx: Transaction,
+  stack: string,
+  fields: Partial<Release> & { result: ReleaseResult },
+): Release {
   const earlier = releasesOf(tx, stack);
   const number = (earlier[0]?.number ?? 0) + 1;
   const previous = earlier.find(({ result }) => result === "converged")?.number ?? 0;
@@ -231,11 +241,15 @@ function addRelease(tx: Transaction, stack: string, fields: Partial<Release> & {
   return release;
 }
 
+export function dropSurplus(tx: Transaction, stack: string): void {
+  for (const { id } of surplus(releasesOf(tx, stack))) tx.delete("release", id);
+}
+
 /** The releases to delete. No series of failures pushes out the targets of a rollback. */
 function surplus(newestFirst: readonly Release[]): readonly Release[] {
   const newest = newestFirst[0];
   const good = newestFirst.find(({ result }) => result === "converged");
-  const saving = newestFirst.filter(({ points, changed, rollbackTo }) => points[0] && changed[0] && !rollbackTo);
+  const saving = newestFirst.filter(({ points, rollbackTo }) => points[0] && !rollbackTo);
   const ofPoints = saving.slice(0, pointsKept).flatMap(({ number }) => [number, number - 1]);
   // The first of many failed deploys has the data of the good release.
   const ofGood = saving.findLast(({ number }) => number > (good?.number ?? Infinity));
@@ -263,7 +277,7 @@ function memberFor({ name, id, revision }: Service, { deploy }: StackLock): Rele
   return { name, serviceId: id, revision, after: listed?.after ?? [], isOrphan: !listed, hasCompleted: false };
 }
 
-function hasCompleted(stack: Stack, service: Service): boolean {
+export function hasCompleted(stack: Stack, service: Service): boolean {
   if (effectiveRestartPolicy(stack.specOf(service).task?.restart).condition === RestartCondition.ANY) return false;
   const states = [...stack.view.table("task").by("service", service.id)].map(stateOf);
   return states.includes(TaskState.COMPLETE) && states.every(isTerminal);

@@ -21,18 +21,18 @@ import {
   type StartedDeploy,
 } from "../../../gen/skep/v1/releases.ts";
 import { acceptFindings, lockLeaseMs, releasedServicesMax, withAllowed } from "../../../model/index.ts";
-import { mayWrite, syncedFilesOf, type Transaction, type View } from "../../../store/index.ts";
+import { syncedFilesOf, type Transaction, type View } from "../../../store/index.ts";
 import { dropUnusedPreview, endPreview, extendPreview } from "../previews/open.ts";
 import { withCurrentFiles } from "../projects/files.ts";
 import { updateProject } from "../projects/record.ts";
 import { withDeclaration } from "../projects/volumes.ts";
 import type { PartModules } from "../requests/write.ts";
 import type { NodeFacts } from "../volumes/facts.ts";
+import { skipAwaitedPoints } from "./await-point.ts";
 import { heldText, needsRelease, otherManualCommit } from "./hold.ts";
 import { type Denial, heldError, holderText, type LockRequest, requireUnlocked, takeLock } from "./lock.ts";
 import { setHoldReason, setRemovedBy } from "./manual.ts";
 import { planRollback, type RollbackOptions, type RollbackPlan } from "./plan.ts";
-import { dataToSave, newPoints, type SentService } from "./points.ts";
 import { abortLock, endLock, markRefusal, openRelease, recordWrite, settleFiles } from "./record.ts";
 import { Stack } from "./stack.ts";
 import { trySteps } from "./steps.ts";
@@ -48,14 +48,6 @@ interface RollbackRequest extends RollbackOptions {
   readonly caller: Omit<RunningRollback, "steps">;
   readonly wasConverged: boolean;
 }
-
-interface Saving {
-  readonly sent: readonly SentService[];
-  readonly isSkipped: boolean;
-}
-
-/** The release whose restore points the deploy must wait for. 0: the swarm cannot store them yet. */
-type Saved = number | undefined;
 
 interface DeployEnd {
   readonly result: "converged" | "failed" | undefined;
@@ -109,8 +101,8 @@ export class Releases {
   }
 
   /** Stores what the deploy is about to send. From now on its writes make a release. */
-  async start(requestId: string, name: string, token: string, deploy: StartedDeploy, saving?: Saving): Promise<Saved> {
-    const answer = await this.#modules.writes.once(requestId, (tx) => {
+  async start(requestId: string, name: string, token: string, deploy: StartedDeploy): Promise<void> {
+    await this.#modules.writes.once(requestId, (tx) => {
       const stack = new Stack(tx, name);
       requireFewServices(stack, deploy.services);
       const lock = { ...heldLock(tx, name, token), deploy };
@@ -120,18 +112,14 @@ export class Releases {
       if (held) throw heldError(held);
       setRemovedBy(tx, name, undefined);
       updateProject(tx, name, (project) => withDeclaration(project, lock.declared));
-      const volumes = saving && !lock.isRun && !lock.release ? dataToSave(stack, saving.sent) : [];
-      // A manager of the release before would drop the points. @compat 0.10
-      const points = mayWrite(tx, "release.points") ? newPoints(tx, volumes, saving?.isSkipped === true) : [];
-      const opens = !lock.release && !lock.isRun && (points.length > 0 || needsRelease(stack, origin));
-      const opened = opens ? openRelease(tx, stack, lock) : undefined;
-      if (opened && points.length > 0) tx.put("release", { ...opened, points });
+      if (deploy.skipsPoints && !lock.isRun) skipAwaitedPoints(tx, stack);
+      const opens = !lock.release && !lock.isRun && needsRelease(stack, origin);
+      const opened = opens ? openRelease(tx, new Stack(tx, name), lock) : undefined;
       const release = opened?.number ?? lock.release;
       // Each write of the deploy stores the lock again.
       tx.put("stackLock", { ...lock, release, declared: undefined });
-      return volumes.length > 0 && !saving?.isSkipped ? String(points.length > 0 ? release : 0) : "";
+      return "";
     });
-    return answer === "" ? undefined : Number(answer);
   }
 
   async unlock(

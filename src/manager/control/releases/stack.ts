@@ -130,19 +130,34 @@ export class Stack {
   }
 
   /** What users have changed without a deploy. */
-  differences(): readonly Difference[] {
-    const names = new Set([...this.services.keys(), ...(this.releases[0]?.services.map(({ name }) => name) ?? [])]);
+  differences(releases = this.recent): readonly Difference[] {
+    const names = new Set([...this.services.keys(), ...(releases[0]?.services.map(({ name }) => name) ?? [])]);
     return [...names].flatMap((name) => {
-      const [changes = []] = this.recent
+      const [changes = []] = releases
         .map((each) => this.#manualChangesSince(each, name))
         .sort((a, b) => a.length - b.length);
       return changes.length > 0 ? { name, changes } : [];
     });
   }
 
+  /** The same, also if a change has a release of its own because it needed a restore point. */
+  hotfixes(): readonly Difference[] {
+    const deployed = this.releases.find(({ origin }) => origin);
+    return this.differences(deployed && deployed !== this.releases[0] ? [deployed] : this.recent);
+  }
+
   /** Whether users have done more than restart, scale and take down since the last release. */
   get hasDrifted(): boolean {
-    return this.differences().some(({ name, changes }) => !isMinor(changes) && !this.isDown(name));
+    return this.differences().some((each) => this.#isMajor(each));
+  }
+
+  /** The same since the last deploy. */
+  get hasHotfixes(): boolean {
+    return this.hotfixes().some((each) => this.#isMajor(each));
+  }
+
+  #isMajor({ name, changes }: Difference): boolean {
+    return !isMinor(changes) && !this.isDown(name);
   }
 
   /** The last good release if anything came after it, and otherwise the good release before it. */

@@ -15,6 +15,7 @@ import { type Task, TaskState, UpdateState } from "../../../gen/skep/v1/objects.
 import { RestartCondition, UpdateFailureAction } from "../../../gen/skep/v1/specs.ts";
 import {
   activityOf,
+  desiredStateOnNode,
   effectiveUpdateConfig,
   endedByItself,
   endedInOutage,
@@ -127,7 +128,7 @@ function hasWorked(context: ServiceContext, task: Task, slot: readonly Task[]): 
 
 /** Whether the task has ended or was given up before its start, so that it has changed no data. */
 function hasNeverStarted(task: Task): boolean {
-  const endedDelayed = task.desiredState === TaskState.READY && isTerminal(stateOf(task));
+  const endedDelayed = desiredStateOnNode(task) === TaskState.READY && isTerminal(stateOf(task));
   return task.neverStarted === true || endedDelayed || neverRuns(task);
 }
 

@@ -80,7 +80,8 @@ function awaitCandidate(context: ServiceContext, handover: Handover): RuleDecisi
   // No update goes on without addresses. A drain does, and frees an address.
   const isUnaddressed = candidate.wait?.stage === WaitStage.ALLOCATOR && !mayStay(context, old);
   if ((lacksNode(candidate) || isUnaddressed) && !needsDirectory(context, old)) return awaitPull(context, handover);
-  return stateOf(candidate) === TaskState.READY ? undefined : wait;
+  // A restore point that cannot be taken stops no running task either.
+  return stateOf(candidate) === TaskState.READY && candidate.startHold !== "preparing" ? undefined : wait;
 }
 
 /** For a candidate that needs the capacity of the old task. Undefined: the old task may stop. */

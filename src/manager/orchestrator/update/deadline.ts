@@ -16,6 +16,7 @@ import {
   effectiveUpdateConfig,
   fitsNoNode,
   httpRoutes,
+  isStartHeld,
   isUnhealthy,
   isWanted,
   loopbackText,
@@ -53,7 +54,8 @@ export function overdueInMs(context: ServiceContext, task: Task, isUnplaced = fa
   if (!isUpdating(context.service) || !isCreatedByUpdate(context, task) || isOverdue(task)) return undefined;
   if (isWanted(task) && context.readiness(task).kind === "unhealthy" && isMonitored(context, task)) return 0;
   const isDelayed = task.desiredState < TaskState.RUNNING && !isUnplaced;
-  if (!isWanted(task) || isDelayed || stateOf(task) >= TaskState.RUNNING) return undefined;
+  const awaitsPoint = isStartHeld(task) && stateOf(task) === TaskState.READY;
+  if (!isWanted(task) || isDelayed || awaitsPoint || stateOf(task) >= TaskState.RUNNING) return undefined;
   const siteMs = siteDeadlineOf(context, task);
   if (siteMs === undefined) return deadlineLeftMs(context, task);
   if (startOf(context, task)?.mayBeMigrating) return siteRecheckMs;

@@ -23,7 +23,11 @@ export type StepOrder =
   | Step<TransferStep.PACK, never, "isFinal" | "isSnapshot" | "quiesce" | "replicaHostnames">
   | Step<TransferStep.UNPACK>
   | Step<TransferStep.PULL, "image" | "registryAuth", "platform">
-  | Step<TransferStep.SNAPSHOT, "isSnapshot" | "pass", "base" | "quiesce" | "expectsIdle" | "companions" | "parents">
+  | Step<
+      TransferStep.SNAPSHOT,
+      "isSnapshot" | "pass",
+      "base" | "quiesce" | "expectsIdle" | "companions" | "parents" | "holdMs"
+    >
   | Step<TransferStep.UPLOAD, "repository" | "snapshot">
   | Step<TransferStep.LOAD, "repository" | "snapshotId" | "load">
   | Step<TransferStep.DUMP, "repository" | "snapshot" | "dump">
@@ -33,7 +37,8 @@ export type StepOrder =
   | Step<TransferStep.DOWNLOAD, "pointOf" | "snapshotId">
   | Step<TransferStep.PUT_BACK, "entry", "repository" | "snapshotId" | "pointOf">
   | Step<TransferStep.POOL_COPY | TransferStep.POOL_SWITCH, "pool">
-  | Step<TransferStep.TAKE_POINT, "companions">
+  | Step<TransferStep.TAKE_POINT, "companions", "holdMs">
+  | Step<TransferStep.RESUME>
   | Step<TransferStep.READ_POINT, "snapshotId" | "entry", "listingDepth">
   | Step<StandbyStep, "standby">
   | Step<TransferStep.DRAFT, "companions" | "repositories" | "snapshot" | "parents">

@@ -5,7 +5,7 @@ import type { EngineVolume } from "../../../engine/index.ts";
 import type { PoolPoint } from "../../../gen/skep/v1/copies.ts";
 import { Quiesce } from "../../../gen/skep/v1/transfer.ts";
 import type { EngineModules } from "../../engine-modules.ts";
-import type { QuiesceOutcome, Quiescer } from "../transfer/quiescer.ts";
+import type { PauseHold, QuiesceOutcome, Quiescer } from "../transfer/quiescer.ts";
 import type { PoolMover } from "./mover.ts";
 import type { PointCause } from "./points.ts";
 
@@ -42,11 +42,11 @@ export class PoolKeeper {
   }
 
   /** Pauses the writers of the whole pool for the snapshot, so that every row has the file that was written before it. */
-  async takePoint(pool: string, cause: PointCause, signal: AbortSignal): Promise<TakenPoint> {
+  async takePoint(pool: string, cause: PointCause, signal: AbortSignal, hold?: PauseHold): Promise<TakenPoint> {
     const { mover, quiescer } = this.#modules;
     let outcome: QuiesceOutcome | undefined;
     const point = await mover.pools.takePoint(pool, cause, async (take) => {
-      const { value: _, ...rest } = await quiescer.run(this.#volumesOf(pool), Quiesce.PAUSE, take, signal);
+      const { value: _, ...rest } = await quiescer.run(this.#volumesOf(pool), Quiesce.PAUSE, take, signal, hold);
       outcome = rest;
     });
     return { point, ...outcome };

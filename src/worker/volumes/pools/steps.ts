@@ -53,7 +53,7 @@ export class PoolSteps {
       case TransferStep.TAKE_POINT: {
         const outside = [id, ...order.companions].find((each) => !member || mover.memberOf(each)?.pool !== member.pool);
         if (outside) throw new SwarmError("FailedPrecondition", `${dataName(outside)} has left its pool`);
-        const { point, ...outcome } = await this.keeper.takePoint(member?.pool ?? "", "deploy", signal);
+        const { point, ...outcome } = await this.keeper.takePoint(member?.pool ?? "", "deploy", signal, order);
         return { saved: { id: point.id, bytes: 0, addedBytes: 0 }, ...outcome };
       }
       case TransferStep.READ_POINT:

@@ -13,7 +13,7 @@ import {
   sleep,
 } from "../../../base/index.ts";
 import type { Container, ContainerSummary, EngineVolume } from "../../../engine/index.ts";
-import { Quiesce, type TransferResult } from "../../../gen/skep/v1/transfer.ts";
+import { Quiesce, type TransferOrder, type TransferResult } from "../../../gen/skep/v1/transfer.ts";
 import { isWithin, longPauseError, pauseMsMax } from "../../../model/index.ts";
 import { taskIdOf } from "../../container/names.ts";
 import type { EngineModules } from "../../engine-modules.ts";
@@ -54,7 +54,10 @@ type Volumes = readonly Pick<EngineVolume, "name" | "mountpoint">[];
 type Work<T> = (signal: AbortSignal) => Promise<T>;
 export type QuiesceOutcome = Pick<TransferResult, "quiescedMs" | "notResumed"> & {
   readonly isPausedForSpace?: boolean;
+  readonly isHeld?: boolean;
 };
+/** With `holdMs`, a pause outlasts its work, until `release` of the transfer or for that long. */
+export type PauseHold = Pick<TransferOrder, "moveId" | "holdMs">;
 type Quiesced<T> = QuiesceOutcome & { readonly value: T };
 
 export class Quiescer {
@@ -62,6 +65,8 @@ export class Quiescer {
   /** A container may write to two volumes, and the end of one pause would spoil the other. */
   readonly #pauses = new Semaphore(() => 1);
   readonly #seconds: Histogram;
+  /** The pauses that have outlasted their work, by transfer. `end` returns what went wrong, or "". */
+  readonly #held = new Map<string, { readonly ids: readonly string[]; end(): Promise<string> }>();
 
   constructor(modules: QuiescerModules) {
     this.#modules = modules;
@@ -70,16 +75,27 @@ export class Quiescer {
   }
 
   /** @throws DeadlineExceeded if a pause cannot keep its bound, Aborted if a writer ran meanwhile */
-  async run<T>(volumes: Volumes, how: Quiesce, work: Work<T>, signal: AbortSignal): Promise<Quiesced<T>> {
+  async run<T>(
+    volumes: Volumes,
+    how: Quiesce,
+    work: Work<T>,
+    signal: AbortSignal,
+    hold?: PauseHold,
+  ): Promise<Quiesced<T>> {
     if (how === Quiesce.NONE) return { value: await work(signal), quiescedMs: 0, notResumed: "" };
     if (how === Quiesce.STOP && (await this.#hasRoomToStart(signal))) return this.#stopped(volumes, work, signal);
     const isPausedForSpace = how === Quiesce.STOP;
     const paused = (): Promise<Quiesced<T>> =>
-      this.#paused(volumes, work, isPausedForSpace ? fullDiskPauseMsMax : pauseMsMax, signal);
+      this.#paused(volumes, work, isPausedForSpace ? fullDiskPauseMsMax : pauseMsMax, signal, hold);
     return {
       ...(await this.#pauses.run(0, () => this.#whileClosed(volumes, paused, signal), signal)),
       isPausedForSpace,
     };
+  }
+
+  /** Ends the transfer's held pause. Returns what went wrong, or "". */
+  async release(moveId: string): Promise<string> {
+    return (await this.#held.get(moveId)?.end()) ?? "";
   }
 
   /** Whether a pause would begin without waiting for a writer's start, or for another backup. */
@@ -112,7 +128,13 @@ export class Quiescer {
   }
 
   /** Runs the work while the writers are paused. A container that a user has paused stays paused. */
-  async #paused<T>(volumes: Volumes, work: Work<T>, boundMs: number, signal: AbortSignal): Promise<Quiesced<T>> {
+  async #paused<T>(
+    volumes: Volumes,
+    work: Work<T>,
+    boundMs: number,
+    signal: AbortSignal,
+    hold?: PauseHold,
+  ): Promise<Quiesced<T>> {
     const { clock, pauseGuard, quiesced } = this.#modules;
     const writers = await this.#settledWriters(volumes, signal);
     const ids = writers.filter(({ state }) => state === "running").map(({ id }) => id);
@@ -124,6 +146,16 @@ export class Quiescer {
     const tooLong = longPauseError("the copy needs", boundMs);
     const timer = clock.after(boundMs, () => bounded.abort(tooLong));
     const outcome = { quiescedMs: 0, notResumed: "" };
+    const resume = async (): Promise<string> => {
+      const atMs = clock.now();
+      const notResumed = await this.#resume(ids);
+      quiesced.notePause(ids, { atMs, isOver: true });
+      outcome.quiescedMs = this.#record(volumes, "paused", startedMs);
+      if (notResumed === "") await guard.disarm();
+      else guard.fire();
+      return notResumed;
+    };
+    let isHeld = false;
     let value: T;
     let working: Promise<T> | undefined;
     try {
@@ -133,26 +165,40 @@ export class Quiescer {
       working = this.#whileStill(volumes, writers, work, bounded.signal);
       // A killed program that waits for a busy disk ends late, so the writers resume first.
       value = await orAborted(working, bounded.signal);
+      outcome.quiescedMs = Math.ceil(clock.monotonic() - startedMs);
+      const holdMs = Math.min(hold?.holdMs ?? 0, boundMs - outcome.quiescedMs);
+      isHeld = hold !== undefined && holdMs > 0;
+      if (hold && isHeld) this.#hold(hold.moveId, ids, holdMs, resume);
     } catch (error) {
       throw bounded.signal.aborted ? bounded.signal.reason : error;
     } finally {
       timer.cancel();
       bounded.abort();
-      const atMs = clock.now();
-      outcome.notResumed = await this.#resume(ids);
-      quiesced.notePause(ids, { atMs, isOver: true });
-      outcome.quiescedMs = this.#record(volumes, "paused", startedMs);
-      if (outcome.notResumed === "") await guard.disarm();
-      else guard.fire();
+      if (!isHeld) outcome.notResumed = await resume();
       await working?.catch(() => undefined);
     }
-    return { value, ...outcome };
+    return { value, ...outcome, ...(isHeld && { isHeld }) };
+  }
+
+  #hold(moveId: string, ids: readonly string[], holdMs: number, resume: () => Promise<string>): void {
+    let ending: Promise<string> | undefined;
+    const end = (): Promise<string> => {
+      timer.cancel();
+      return (ending ??= resume()
+        .catch(messageOf)
+        .finally(() => this.#held.delete(moveId)));
+    };
+    const timer = this.#modules.clock.after(holdMs, () => void end());
+    this.#held.set(moveId, { ids, end });
   }
 
   async #settledWriters(volumes: Volumes, signal: AbortSignal): Promise<readonly ContainerSummary[]> {
     const { engine, clock } = this.#modules;
     for (const endMs = clock.monotonic() + startingMsMax; ; await sleep(clock, 2 * pollMs, signal)) {
+      const held = [...this.#held.values()].flatMap(({ ids }) => ids);
       const writers = await this.#writers(volumes, signal);
+      // They would pass for containers that a user has paused, and then resume during the work.
+      if (writers.some(({ id }) => held.includes(id))) continue;
       const found = await Promise.all(writers.map(({ id }) => engine.inspect(id, signal)));
       const starting = found.find((each) => each?.state.kind === "running" && each.state.health === "starting");
       const isLate = clock.monotonic() >= endMs;

@@ -38,7 +38,7 @@ export async function snapshotStep(step: Step, stepVolumes: StepVolumes, modules
       work(own).finally(() => {
         copiedAfterMs = Math.floor(clock.monotonic() - startedMs);
       });
-    const { value, ...rest } = await quiescer.run(volumes, order.quiesce, timed, signal);
+    const { value, ...rest } = await quiescer.run(volumes, order.quiesce, timed, signal, order);
     outcome = rest;
     return value;
   });

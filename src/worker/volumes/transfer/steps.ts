@@ -93,6 +93,7 @@ export class TransferSteps {
     if (order.moveId === "" || !/^[a-zA-Z0-9]+$/.test(order.moveId + order.pass + order.base)) {
       throw new SwarmError("InvalidArgument", "transfer IDs may contain only letters and digits");
     }
+    if (order.step === TransferStep.RESUME) return { notResumed: await this.#modules.quiescer.release(order.moveId) };
     if (order.step === TransferStep.DISCARD) this.scratch.forget(stagingName(order));
     if (order.keptFree) await this.#watchRestore(step, order.keptFree);
     return this.#watched(step, (own) =>

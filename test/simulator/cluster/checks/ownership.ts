@@ -80,6 +80,8 @@ const owners: Readonly<
       restartedTo: ["control"],
       scaledFrom: ["control"],
       isPlaceholder: ["control"],
+      awaitedPoint: ["control", "backups"],
+      ownPoints: ["control", "backups"],
       onlyReadVersion: ["control"],
       autoscaledReplicas: ["autoscaler", "control", "orchestrator"],
     },
@@ -91,7 +93,8 @@ const owners: Readonly<
     deletes: [...orchestrators, "control"],
     fields: {
       nodeId: ["scheduler"],
-      status: ["allocator", "scheduler", "dispatcher", "control", "enforcer", "orchestrator"],
+      status: ["allocator", "scheduler", "dispatcher", "control", "enforcer", "orchestrator", "backups"],
+      startHold: ["backups"],
       desiredState: orchestrators,
       neverStarted: orchestrators,
       restart: [...orchestrators, "control"],
@@ -487,6 +490,8 @@ function mayTransition(part: string, { from, to, isOnNode }: Transition): boolea
       return isOnNode && to === TaskState.ORPHANED;
     case "orchestrator":
       return from === TaskState.PENDING && to === TaskState.REJECTED;
+    case "backups":
+      return from === TaskState.READY && to === TaskState.REJECTED;
     case "enforcer":
       return isOnNode && from <= TaskState.RUNNING && to === TaskState.REJECTED;
     default:
