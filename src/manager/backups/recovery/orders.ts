@@ -62,12 +62,9 @@ export class RestoreOrders {
 
   #sourceOf(request: SnapshotRestoreRequest, snapshot: BackupSnapshot, warnings: readonly string[]): RestoreSource {
     const { jobs, store } = this.#modules;
-    const { volume, as } = request;
+    const { volume } = request;
     const { restic, repository } = this.#modules.catalog.open(volume);
-    // Without Docker's own labels, the copy does not belong to the original's stack.
-    const labels = Object.entries(snapshot.labels).filter(
-      ([key]) => as === undefined || !key.startsWith("com.docker."),
-    );
+    const labels = labelsFor(request, snapshot.labels);
     return {
       totalBytes: spaceOf(snapshot),
       async fill({ nodeId, order, requireIdMapping }, { signal, progress }: ProgressReporter) {
@@ -84,16 +81,22 @@ export class RestoreOrders {
         };
         const downloaded = await jobs.run(nodeId, download, signal);
         const { replicaHostnames } = snapshot;
-        return { labels: { ...Object.fromEntries(labels), ...downloaded.labels }, replicaHostnames, warnings };
+        return { labels: { ...labels, ...downloaded.labels }, replicaHostnames, warnings };
       },
       confirm: () => this.#requireConsent(request, snapshot),
     };
   }
 
   #pointSourceOf(request: SnapshotRestoreRequest, point: BackupSnapshot): RestoreSource {
-    const labels = Object.entries(point.labels).filter(([key]) => !key.startsWith("com.docker."));
-    const source = this.#modules.points.sourceOf(request.volume, point.id, Object.fromEntries(labels));
-    return { ...source, confirm: () => this.#requireConsent(request, point) };
+    const source = this.#modules.points.sourceOf(request.volume, point.id, point.labels);
+    return {
+      ...source,
+      async fill(...call) {
+        const filled = await source.fill(...call);
+        return { ...filled, labels: labelsFor(request, filled.labels) };
+      },
+      confirm: () => this.#requireConsent(request, point),
+    };
   }
 
   #dumpSourceOf(request: SnapshotRestoreRequest, snapshot: BackupSnapshot, warnings: readonly string[]): RestoreSource {
@@ -155,4 +158,11 @@ export class RestoreOrders {
     const loss = found && lossSince(found, snapshot.timeMs);
     if (loss?.kind !== "lost") throw refusal(loss?.reason ?? "its data is no longer lost");
   }
+}
+
+/** Without Docker's own labels, a copy does not belong to the original's stack. */
+function labelsFor({ as }: SnapshotRestoreRequest, labels: BackupSnapshot["labels"]): BackupSnapshot["labels"] {
+  return Object.fromEntries(
+    Object.entries(labels).filter(([key]) => as === undefined || !key.startsWith("com.docker.")),
+  );
 }
