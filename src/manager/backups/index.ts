@@ -28,5 +28,5 @@ export { BackupLoop } from "./loop.ts";
 export type { SaveState } from "./modules.ts";
 export { PoolPointTaker } from "./points/in-pools.ts";
 export { DataRollbacks } from "./points/rollbacks.ts";
-export { measureBackups } from "./sizes.ts";
 export { HeldStarts } from "./points/start-loop.ts";
+export { measureBackups } from "./sizes.ts";

@@ -80,11 +80,11 @@ export const examples: readonly (readonly [RegExp, (context: Context) => Example
   ],
   [
     /\/stacks\/.*\/deploy$/,
-    (context) => ({
+    () => ({
       query: { lock: "a" },
       body: {
-        Services: [{ Name: "a", After: ["b"], Pending: true }],
-        Sent: [{ Spec: service(context), Changed: true }],
+        Services: [{ Name: "a", After: ["b"], Pending: true, MovedTag: true }],
+        NoRestorePoint: true,
       },
     }),
   ],
