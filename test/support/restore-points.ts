@@ -58,7 +58,9 @@ export async function startShop({
     directory.content = { count: 1, lastWriter: word, lastWriteMs: cluster.clock.now() };
   };
   const hooks: { onStart?: (() => unknown) | undefined; onRequest?: ((path: string) => unknown) | undefined } = {};
-  const onRequest = async (path: string): Promise<void> => void (await hooks.onRequest?.(path));
+  const onRequest = async (path: string): Promise<void> => {
+    await hooks.onRequest?.(path);
+  };
   for (const { engine } of cluster.hosts) {
     const start = engine.start.bind(engine);
     engine.start = async (id, signal) => {

@@ -92,7 +92,10 @@ export class Uploads {
     };
   }
 
-  #imageOf({ service }: BackupPlan): string | undefined {
+  /** The image that has written the files. A restore point precedes the start of the service's new image. */
+  #imageOf({ service, record }: BackupPlan): string | undefined {
+    if (this.#work.point?.at) return record.last?.image;
+    if (this.#work.point && service?.awaitedPoint) return service.awaitedPoint.formerImage || undefined;
     return service && specOf(this.#context.store, service).task?.container?.image;
   }
 
