@@ -9,6 +9,7 @@ import {
   type DraftPass,
   isVolumeRepository,
   type ListCall,
+  type PointCall,
   type Restic,
   type ResticCall,
   type SaveCall,
@@ -104,6 +105,10 @@ export class MemoryRestic implements Restic {
       facts,
       call,
     );
+  }
+
+  savePoint(repository: Repository, path: string, facts: SnapshotFacts, call: PointCall): Promise<UploadedSnapshot> {
+    return this.saveDirectory(repository, path, facts, call);
   }
 
   async saveDraft(

@@ -31,6 +31,8 @@ export interface Restic {
   snapshots(repository: Repository, signal: AbortSignal): Promise<readonly BackupSnapshot[]>;
   /** Saves a directory that nobody changes. A failure leaves no snapshot. */
   saveDirectory(repository: Repository, path: string, facts: SnapshotFacts, call: SaveCall): Promise<UploadedSnapshot>;
+  /** Saves a volume's directory in a restore point, whose inodes and ctimes are those of the volume's earlier points. */
+  savePoint(repository: Repository, path: string, facts: SnapshotFacts, call: PointCall): Promise<UploadedSnapshot>;
   /** Saves a volume's own directory as a draft: a snapshot that `snapshots` leaves out. */
   saveDraft(repository: Repository, path: string, pass: DraftPass, call: ResticCall): Promise<SavedDraft>;
   /**
@@ -135,6 +137,8 @@ export interface DraftPass extends Pick<SnapshotFacts, "timeMs" | "hostname"> {
   /** Is saved as a file beside the directory. */
   readonly attachment?: string | undefined;
 }
+
+export type PointCall = ResticCall & Pick<DraftPass, "parentId" | "attachment">;
 
 export interface SavedDraft extends UploadedSnapshot {
   /** restic has read every file that it listed. */

@@ -24,6 +24,12 @@ export async function findRestic(directories: readonly string[]): Promise<string
   throw new SwarmError("FailedPrecondition", `${found}, and ${remedy}`);
 }
 
+/** The start of a command line that turns a feature on. restic refuses a feature that it no longer has. */
+export async function featureSetting(program: string, feature: string): Promise<readonly string[]> {
+  const { stdout } = await runProgram([program, "features"], { env: {}, timeoutMs: versionTimeoutMs });
+  return stdout.includes(`\n${feature} `) ? ["env", `RESTIC_FEATURES=${feature}`] : [];
+}
+
 export async function requireSsh(): Promise<void> {
   if ((await findPrograms("ssh")).length > 0) return;
   throw new SwarmError("FailedPrecondition", "ssh is not installed, and SFTP needs it: install openssh-client");

@@ -17,6 +17,7 @@ import {
   isVolumeRepository,
   type ListCall,
   nodeRepository,
+  type PointCall,
   type Restic,
   type ResticCall,
   type RestoreCall,
@@ -55,7 +56,7 @@ import { requireMounted } from "./directory-target.ts";
 import { restoreHoles } from "./holes.ts";
 import { withLiveDirectory } from "./live-directory.ts";
 import { type Invocation, runRestic, sourceCommand } from "./process.ts";
-import { findRestic, requireSsh, usualDirectories } from "./program.ts";
+import { featureSetting, findRestic, requireSsh, usualDirectories } from "./program.ts";
 import { Scratch, type ScratchPlace } from "./scratch.ts";
 
 /** @limit Backups: timeout for a repository that another restic process has locked */
@@ -158,12 +159,21 @@ export class HostRestic implements Restic {
     }
   }
 
+  /** Each snapshot of Btrfs has a device number of its own, with which restic would save every directory again. */
+  async savePoint(
+    repository: Repository,
+    path: string,
+    facts: SnapshotFacts,
+    call: PointCall,
+  ): Promise<UploadedSnapshot> {
+    const { wrapper, ...reading } = readingInPlace(path, call, flagsOf(facts, tagsOf(facts)));
+    const features = await featureSetting(await this.#findProgram(), "device-id-for-hardlinks");
+    return this.#save({ repository, ...reading, wrapper: [...features, ...wrapper], signal: call.signal }, call);
+  }
+
   saveDraft(repository: Repository, path: string, pass: DraftPass, call: ResticCall): Promise<SavedDraft> {
-    const input = pass.attachment ?? "";
-    const parent = pass.parentId === undefined ? ["--force"] : ["--no-scan", `--parent=${checkedId(pass.parentId)}`];
-    const args = [...parent, ...flagsOf(pass, [draftTag]), "--", treeName, ...(input ? [attachmentName] : [])];
-    const wrapper = withLiveDirectory(path);
-    return this.#save({ repository, args, wrapper, input, maySkipFiles: pass.isLive, signal: call.signal }, call);
+    const reading = readingInPlace(path, pass, flagsOf(pass, [draftTag]));
+    return this.#save({ repository, ...reading, maySkipFiles: pass.isLive, signal: call.signal }, call);
   }
 
   /** restic writes a new snapshot, and then deletes the draft. A target may refuse that, and then the list decides. */
@@ -470,6 +480,14 @@ export class HostRestic implements Restic {
     this.#program = await findRestic(this.#options.directories);
     return this.#program;
   }
+}
+
+/** Reads a directory where it is. With a parent, restic skips the files that have kept their ctimes. */
+function readingInPlace(path: string, pass: Pick<DraftPass, "parentId" | "attachment">, flags: readonly string[]) {
+  const input = pass.attachment ?? "";
+  const parent = pass.parentId === undefined ? ["--force"] : ["--no-scan", `--parent=${checkedId(pass.parentId)}`];
+  const args = [...parent, ...flags, "--", treeName, ...(input ? [attachmentName] : [])];
+  return { args, input, wrapper: withLiveDirectory(path) };
 }
 
 function checkedId(id: string): string {

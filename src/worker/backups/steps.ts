@@ -1,9 +1,9 @@
 // Runs the steps in which this node uploads to the backup target or downloads from it. The data does not pass through
 // the leader.
 
-import { type Log, listSome, messageOf, SwarmError } from "../../base/index.ts";
+import { isKind, type Log, listSome, messageOf, SwarmError } from "../../base/index.ts";
 import type { Engine, EngineVolume, ExecProcess } from "../../engine/index.ts";
-import type { Repository, TransferOrder, TreeSize } from "../../gen/skep/v1/transfer.ts";
+import type { Repository, TransferOrder, TreeSize, UploadedSnapshot } from "../../gen/skep/v1/transfer.ts";
 import {
   AttachmentReader,
   attachmentHeadersOf,
@@ -50,6 +50,9 @@ export interface BackupStepsModules extends Omit<InPlaceModules, "restic" | "att
   readonly loader?: DumpLoader | undefined;
 }
 
+/** Runs `work` with a volume's directory in a restore point, and throws if the point gave way meanwhile. */
+export type WithPoint = <T>(work: (path: string) => Promise<T>) => Promise<T>;
+
 export class BackupSteps {
   readonly #modules: BackupStepsModules;
   #endingLeftOver: Promise<void> | undefined;
@@ -95,6 +98,28 @@ export class BackupSteps {
     return { saved };
   }
 
+  async uploadPoint(withPoint: WithPoint, archive: ArchiveFacts, step: Step): Promise<StepResult> {
+    const { order, signal } = step;
+    const restic = this.#restic();
+    const repository = repositoryOf(order);
+    const facts = { ...factsOf(order, "files", archive), tree: order.tree };
+    const parentId = order.parents[order.volume];
+    let saved: UploadedSnapshot | undefined;
+    await withPoint(async (path) => {
+      const save = (parent?: string) =>
+        restic.savePoint(repository, path, facts, { ...step, attachment: archive.attachment, parentId: parent });
+      saved = await save(parentId).catch((error: unknown) => {
+        const mayLackParent = isKind(error, "NotFound") || isKind(error, "FailedPrecondition");
+        return parentId !== undefined && mayLackParent ? save() : Promise.reject(error);
+      });
+    }).catch(async (error: unknown) => {
+      // restic may have found the deleted point empty.
+      if (saved) await restic.forget(repository, [saved.id], signal);
+      throw error;
+    });
+    return { saved };
+  }
+
   draft(volumes: readonly EngineVolume[], step: Step): Promise<StepResult> {
     const { repositories } = step.order;
     const live = volumes.map((volume, at) => ({ volume, repository: repositoryOf({ repository: repositories[at] }) }));
@@ -102,12 +127,11 @@ export class BackupSteps {
     return new InPlaceBackup(live, step, { ...this.#modules, restic: this.#restic(), attachmentOf }).run();
   }
 
-  /** `isListed`: the draft has listings for the next backup, unlike that of a restore point. */
-  async publish(volume: EngineVolume, archive: ArchiveFacts, step: Step, isListed = true): Promise<StepResult> {
+  async publish(volume: EngineVolume, archive: ArchiveFacts, step: Step): Promise<StepResult> {
     const { order, signal } = step;
     const facts = { ...factsOf(order, "files", archive), tree: order.tree };
     const id = await this.#restic().publishDraft(repositoryOf(order), order.snapshotId, facts, signal);
-    if (isListed) await this.#remember(volume, id, { ...step, order: { ...order, ...lastPasses } });
+    await this.#remember(volume, id, { ...step, order: { ...order, ...lastPasses } });
     return { saved: { id, bytes: 0, addedBytes: 0 } };
   }
 

@@ -389,6 +389,8 @@ export interface Draft {
   readonly saved: UploadedSnapshot | undefined;
   readonly tree: SavedTree | undefined;
   readonly timeMs: number;
+  /** Present instead of `saved`: the restore point that UPLOAD reads, as its `snapshot_id` with `point_of`. */
+  readonly pointId?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1926,7 +1928,7 @@ export const SavedTree = {
 };
 
 function createBaseDraft(): Draft {
-  return { saved: undefined, tree: undefined, timeMs: 0 };
+  return { saved: undefined, tree: undefined, timeMs: 0, pointId: undefined };
 }
 
 export const Draft = {
@@ -1939,6 +1941,9 @@ export const Draft = {
     }
     if (message.timeMs !== 0) {
       writer.uint32(24).uint64(message.timeMs);
+    }
+    if (message.pointId !== undefined) {
+      writer.uint32(34).string(message.pointId);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1972,6 +1977,13 @@ export const Draft = {
 
           message.timeMs = longToNumber(reader.uint64() as Long);
           continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.pointId = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1992,6 +2004,7 @@ export const Draft = {
       : undefined;
     message.tree = (object.tree !== undefined && object.tree !== null) ? SavedTree.fromPartial(object.tree) : undefined;
     message.timeMs = object.timeMs ?? 0;
+    message.pointId = object.pointId ?? undefined;
     return message;
   },
 };

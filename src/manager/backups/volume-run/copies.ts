@@ -1,7 +1,7 @@
 // Has the home read a group's files at one instant: into staging copies, or in place into draft snapshots.
 
 import { SwarmError } from "../../../base/index.ts";
-import { NewSnapshot, type TransferResult, TransferStep } from "../../../gen/skep/v1/transfer.ts";
+import { NewSnapshot, type Repository, type TransferResult, TransferStep } from "../../../gen/skep/v1/transfer.ts";
 import { hasSpareRoom, mayStopForBackup, nodeRepository } from "../../../model/index.ts";
 import { StagingSnapshot } from "../../volumes/transfer/index.ts";
 import { prepareRepository, type RunContext } from "../run.ts";
@@ -73,12 +73,22 @@ export class Copies {
   }
 
   async draft(volumes: readonly string[]): Promise<TransferResult> {
-    const { target, jobs, clock, progress } = this.#context;
+    const { target } = this.#context;
     const repositories = [];
     for (const id of volumes)
       repositories.push(
         nodeRepository(target.restic, target.repositoryOf(id), await prepareRepository(id, this.#context)),
       );
+    return this.#draft(volumes, repositories);
+  }
+
+  /** Without repositories, the node takes a restore point of the pool, and uploads nothing yet. */
+  draftInPool(volumes: readonly string[]): Promise<TransferResult> {
+    return this.#draft(volumes, []);
+  }
+
+  #draft(volumes: readonly string[], repositories: readonly Repository[]): Promise<TransferResult> {
+    const { jobs, clock, progress } = this.#context;
     const [volume = "", ...companions] = volumes;
     progress("uploading");
     return this.#home.step(volume, {

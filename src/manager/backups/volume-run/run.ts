@@ -221,7 +221,7 @@ export class VolumeRun {
   async #saveInSomeWay(members: readonly Member[], claimed: Promise<void>): Promise<Map<Member, Outcome>> {
     // The node reads a snapshot of the pool, which needs no copy.
     if (!this.#work.point && members.every(({ plan }) => isInPool(plan.row)))
-      return this.#saveInPlace(members, claimed);
+      return this.#saveFromPool(members, claimed);
     try {
       return await this.#saveCopies(members, claimed, "spare");
     } catch (error) {
@@ -254,6 +254,17 @@ export class VolumeRun {
       outcomes.set(member, outcome);
     }
     return outcomes;
+  }
+
+  /** All uploads begin at once, because a restore point is sure to stay only while it is being read. */
+  async #saveFromPool(members: readonly Member[], claimed: Promise<void>): Promise<Map<Member, Outcome>> {
+    const volumes = members.map(({ plan }) => plan.id);
+    const result = await this.#copies.draftInPool(volumes);
+    const pauseMs = this.#copies.pauseOf(volumes.join(", "), result);
+    await claimed;
+    const upload = async (member: Member, at: number) =>
+      [member, await outcomeOf(this.#uploads.publish(member, result.drafts[at], pauseMs))] as const;
+    return new Map(await Promise.all(members.map(upload)));
   }
 
   async #saveInPlace(members: readonly Member[], claimed: Promise<void>): Promise<Map<Member, Outcome>> {

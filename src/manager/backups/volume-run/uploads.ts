@@ -132,7 +132,7 @@ export class Uploads {
     const step = dump ? "dumping" : "uploading";
     progress(step);
     const { saved, shortBytes } = await this.#home.step(plan.id, {
-      ...(dump ? { step: TransferStep.DUMP, dump } : stepOfFiles(draft)),
+      ...(dump ? { step: TransferStep.DUMP, dump } : stepOfFiles(draft, plan.id, this.#home.parents)),
       repository: nodeRepository(target.restic, target.repositoryOf(plan.id), nodeKeyId),
       snapshot: {
         timeMs,
@@ -162,7 +162,9 @@ function savedOf({ saved, timeMs }: Upload): Pick<LastSnapshot, "id" | "at" | "b
   return { id: saved.id, at: wallTime(timeMs), bytes: saved.bytes };
 }
 
-function stepOfFiles(draft: Draft | undefined) {
+function stepOfFiles(draft: Draft | undefined, volume: string, parents: Home["parents"]) {
+  if (draft?.pointId && draft.tree)
+    return { step: TransferStep.UPLOAD, pointOf: volume, snapshotId: draft.pointId, tree: draft.tree, parents };
   if (!draft?.saved || !draft.tree) return { step: TransferStep.UPLOAD };
   return { step: TransferStep.PUBLISH, snapshotId: draft.saved.id, tree: draft.tree };
 }

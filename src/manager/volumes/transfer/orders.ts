@@ -29,6 +29,7 @@ export type StepOrder =
       "base" | "quiesce" | "expectsIdle" | "companions" | "parents" | "holdMs"
     >
   | Step<TransferStep.UPLOAD, "repository" | "snapshot">
+  | Step<TransferStep.UPLOAD, "repository" | "snapshot" | "pointOf" | "snapshotId" | "tree" | "parents">
   | Step<TransferStep.LOAD, "repository" | "snapshotId" | "load">
   | Step<TransferStep.DUMP, "repository" | "snapshot" | "dump">
   | Step<TransferStep.SAVE_PATHS, "repository" | "snapshot" | "paths">

@@ -3,20 +3,19 @@
 // A backup reads a restore point. A restore fills a second directory inside the pool, from a restore point or from its
 // staging copy, and INSTALL swaps the two. A move to this node and SET_ASIDE first take the old copy out of the pool.
 
-import { isKind, SwarmError } from "../../../base/index.ts";
+import { SwarmError } from "../../../base/index.ts";
 import type { EngineVolume } from "../../../engine/index.ts";
 import { type Draft, TransferStep } from "../../../gen/skep/v1/transfer.ts";
-import { copyName, dataName, isBindDirectory, type Restic } from "../../../model/index.ts";
+import { copyName, dataName, isBindDirectory } from "../../../model/index.ts";
 import { type Step, type StepResult, stagingTreePath, type VolumeFiles } from "../transfer/files.ts";
 import type { ReplacementSteps } from "../transfer/replacement.ts";
 import { refuseRunning, type StepVolumes, stepsOfVolumes } from "../transfer/step-volumes.ts";
-import { type SyncStateModules, storedStateOf, syncStateLabel, withSyncState } from "../transfer/sync-state.ts";
+import { type SyncStateModules, syncStateLabel, withSyncState } from "../transfer/sync-state.ts";
 import { PoolKeeper, type PoolKeeperModules } from "./keeper.ts";
 import type { PoolMember } from "./pools.ts";
 
 export interface PoolStepsModules extends PoolKeeperModules, SyncStateModules {
   readonly files: VolumeFiles;
-  readonly restic?: Restic | undefined;
   readonly volumes: StepVolumes;
   readonly replacements: ReplacementSteps;
 }
@@ -51,9 +50,8 @@ export class PoolSteps {
         if ((member?.pool ?? "") !== (order.pool ?? "")) await mover.switch(id, signal, true);
         return {};
       case TransferStep.TAKE_POINT: {
-        const outside = [id, ...order.companions].find((each) => !member || mover.memberOf(each)?.pool !== member.pool);
-        if (outside) throw new SwarmError("FailedPrecondition", `${dataName(outside)} has left its pool`);
-        const { point, ...outcome } = await this.keeper.takePoint(member?.pool ?? "", "deploy", signal, order);
+        const pool = this.#poolOf(step, "FailedPrecondition");
+        const { point, ...outcome } = await this.keeper.takePoint(pool, "deploy", signal, order);
         return { saved: { id: point.id, bytes: 0, addedBytes: 0 }, ...outcome };
       }
       case TransferStep.READ_POINT:
@@ -62,6 +60,8 @@ export class PoolSteps {
           .then(() => ({}));
       case TransferStep.DOWNLOAD:
         return order.pointOf === undefined ? undefined : this.download(await volumes.staging(step), step);
+      case TransferStep.DRAFT:
+        return order.repositories.length > 0 ? undefined : this.#draft(step);
       default:
         return member && this.#runOnMember(member, step);
     }
@@ -109,10 +109,6 @@ export class PoolSteps {
         return order.isRestore ? this.#commit(step) : undefined;
       case TransferStep.INSTALL:
         return this.#install(member, step);
-      case TransferStep.DRAFT:
-        return order.companions.every((id) => mover.memberOf(id)?.pool === member.pool)
-          ? this.#draft(member.pool, step)
-          : undefined;
       default:
         return undefined;
     }
@@ -154,37 +150,32 @@ export class PoolSteps {
     return { aside: aside?.id ?? "" };
   }
 
-  /** A snapshot keeps inodes and ctimes, so restic reads only the files that have changed since its parent. */
-  async #draft(pool: string, step: Step): Promise<StepResult> {
-    const { mover, files, volumes, restic, clock } = this.#modules;
+  /** The pool that has the step's volume and all its companions. */
+  #poolOf({ order }: Step, kind: "Aborted" | "FailedPrecondition"): string {
+    const { mover } = this.#modules;
+    const pool = mover.memberOf(order.volume)?.pool;
+    const outside = [order.volume, ...order.companions].find((id) => !pool || mover.memberOf(id)?.pool !== pool);
+    if (outside === undefined && pool) return pool;
+    throw new SwarmError(kind, `${dataName(outside ?? order.volume)} has left its pool`);
+  }
+
+  /** A restore point serves as the draft. It does not change, so the leader can judge it before anything is uploaded. */
+  async #draft(step: Step): Promise<StepResult> {
+    const { mover, files, clock } = this.#modules;
     const { order, signal } = step;
+    const pool = this.#poolOf(step, "Aborted");
     const startMs = clock.monotonic();
     const newest = (await mover.pools.status(order.volume, false))?.points.at(-1);
     const { point, ...outcome } =
       newest && !(await mover.pools.hasChanged(pool, newest.id))
         ? { point: newest }
         : await this.keeper.takePoint(pool, "backup", signal);
-    const { timeMs: orderedMs = 0, hostname = "" } = order.snapshot ?? {};
-    const timeMs = orderedMs + Math.floor(clock.monotonic() - startMs);
-    const reads = stepsOfVolumes(step).map(async (own, at): Promise<Draft> => {
-      const repository = order.repositories[at];
-      if (!restic || !repository) throw new SwarmError("InvalidArgument", "the request specifies no repository");
-      const { attachment } = await storedStateOf(await volumes.source(own), this.#modules);
-      return mover.pools.withPoint(own.order.volume, point.id, async (path) => {
-        const save = (parentId?: string) =>
-          restic.saveDraft(repository, path, { timeMs, hostname, isLive: false, parentId, attachment }, own);
-        const parentId = order.parents[own.order.volume];
-        const tree = await files.describe(path, own);
-        const saved = await save(parentId).catch((error: unknown) => {
-          // The repository may have lost the parent, or a part of it.
-          if (parentId === undefined || !(isKind(error, "NotFound") || isKind(error, "FailedPrecondition")))
-            throw error;
-          return save();
-        });
-        return { saved, tree, timeMs };
-      });
-    });
-    await Promise.allSettled(reads);
-    return { drafts: await Promise.all(reads), ...outcome };
+    const timeMs = (order.snapshot?.timeMs ?? 0) + Math.floor(clock.monotonic() - startMs);
+    const drafts: Draft[] = [];
+    for (const own of stepsOfVolumes(step)) {
+      const tree = await mover.pools.withPoint(own.order.volume, point.id, (path) => files.describe(path, own));
+      drafts.push({ saved: undefined, pointId: point.id, tree, timeMs });
+    }
+    return { drafts, ...outcome };
   }
 }

@@ -12,7 +12,7 @@ import { TransferStep, type TreeSize } from "../../../gen/skep/v1/transfer.ts";
 import { isDirectoryPath, parseCopyName, type Restic } from "../../../model/index.ts";
 import type { DumpLoader } from "../../backups/dump-loader.ts";
 import { ScratchCopies, scratchLabels } from "../../backups/scratch-copies.ts";
-import { BackupSteps, type BackupStepsModules } from "../../backups/steps.ts";
+import { BackupSteps, type BackupStepsModules, type WithPoint } from "../../backups/steps.ts";
 import type { EngineModules } from "../../engine-modules.ts";
 import type { PoolMover } from "../pools/mover.ts";
 import { PoolSteps } from "../pools/steps.ts";
@@ -139,7 +139,12 @@ export class TransferSteps {
   async #hasLostStaging({ order, signal }: Step, error: unknown): Promise<boolean> {
     const text = messageOf(error);
     if (text.startsWith("ENOENT") && text.includes(`/${stagingName(order)}/`)) return true;
-    if (signal.aborted || !(stagingSteps.has(order.step) || (order.step === TransferStep.PACK && order.isSnapshot)))
+    const readsPoint = order.step === TransferStep.UPLOAD && order.pointOf !== undefined;
+    if (
+      signal.aborted ||
+      readsPoint ||
+      !(stagingSteps.has(order.step) || (order.step === TransferStep.PACK && order.isSnapshot))
+    )
       return false;
     const found = await this.#modules.engine.describeVolumes(signal, stagingName(order)).catch(() => undefined);
     return found?.length === 0;
@@ -260,13 +265,18 @@ export class TransferSteps {
 
   async #upload(step: Step): Promise<StepResult> {
     const volume = await this.#volumes.source(step);
+    const { pointOf, snapshotId } = step.order;
+    const { pools } = this.#modules.poolMover ?? {};
+    if (pools && pointOf !== undefined) {
+      const withPoint: WithPoint = (work) => pools.withPoint(pointOf, snapshotId, work);
+      return this.#backups.uploadPoint(withPoint, await this.#storedFactsOf(volume), step);
+    }
     return this.#backups.upload(volume, await this.#volumes.staging(step), await this.#storedFactsOf(volume), step);
   }
 
   async #publish(step: Step): Promise<StepResult> {
     const volume = await this.#volumes.source(step);
-    const isListed = !this.#modules.poolMover?.memberOf(volume.name);
-    return this.#backups.publish(volume, await this.#storedFactsOf(volume), step, isListed);
+    return this.#backups.publish(volume, await this.#storedFactsOf(volume), step);
   }
 
   async #storedFactsOf(volume: EngineVolume): Promise<ArchiveFacts> {
