@@ -109,12 +109,10 @@ export class DataRollbacks extends LeaderLoop<Modules> {
     // Only a user can tell that its host is off, so that the data may go elsewhere.
     if (home?.status?.state === NodeState.DOWN) throw new SwarmError("Unavailable", `node ${nodeName(home)} is down`);
     if (snapshot !== undefined && point.isInPool) {
-      const isKept = from === to && (await recovery.points.list(volume)).some(({ id }) => id === snapshot);
-      if (isKept) return { volume, nodeId: to, source: recovery.points.sourceOf(volume, snapshot) };
-      throw new SwarmError(
-        "NotFound",
-        `the pool of ${dataName(volume)} no longer has the restore point, or its node did not respond`,
-      );
+      const kept = from === to ? await recovery.points.list(volume, { needsAnswer: true }) : [];
+      if (kept.some(({ id }) => id === snapshot))
+        return { volume, nodeId: to, source: recovery.points.sourceOf(volume, snapshot) };
+      throw new SwarmError("NotFound", `the pool of ${dataName(volume)} no longer has the restore point`);
     }
     if (aside && from === to && isInPool(store.table("volume").get(volume)))
       return { volume, nodeId: to, source: recovery.points.sourceOf(aside, "") };

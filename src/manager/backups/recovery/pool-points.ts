@@ -40,12 +40,14 @@ export class PoolPoints {
     this.#modules = modules;
   }
 
-  /** The oldest comes first. A home that does not answer has none. */
-  async list(volume: string): Promise<readonly BackupSnapshot[]> {
+  /** The oldest comes first. A home that does not answer has none, or with `needsAnswer` makes this throw Unavailable. */
+  async list(volume: string, { needsAnswer = false } = {}): Promise<readonly BackupSnapshot[]> {
     const { store, volumes } = this.#modules;
     const row = store.table("volume").get(volume);
     if (!row?.home || !row.pool) return [];
     const [answer] = await volumes.list({ names: [volume], nodeIds: [row.home], asksPool: true, isBrief: true });
+    if (needsAnswer && answer && !answer.copies)
+      throw new SwarmError("Unavailable", `node ${nodeName(answer.node)} ${answer.unanswered.message}`);
     const copy = answer?.copies?.find(({ name }) => name === volume);
     const pool = copy?.pool ?? copy?.formerPool;
     if (!answer || !copy || !pool) return [];
