@@ -13,6 +13,7 @@ import { type MemberFacts, nextRepair, type Phase, type Repair } from "../../../
 import {
   forecast,
   hasRoom,
+  metadataForecast,
   nextLookMs,
   nextSpaceStep,
   type Space,
@@ -123,6 +124,43 @@ test("a member's files go only with its volume, and other files at its path are 
   expect(() => settled({ ...inside, path: "other" })).toThrow("conflict");
 });
 
+test("a container may start only on a link to the pool's files, and no repair links to missing ones", async () => {
+  const facts = fc.record({
+    phase: fc.constantFrom<Phase>("entering", "inside", "leaving", "removing"),
+    place: fc.constantFrom<MemberFacts["place"]>("link", "files", "blank", "absent"),
+    ...Object.fromEntries(
+      ["hasData", "hasNext", "hasFormer", "hasOutgoing", "isInTransfer", "isAside"].map((key) => [key, fc.boolean()]),
+    ),
+  }) as fc.Arbitrary<MemberFacts>;
+  await fc.assert(
+    fc.property(facts, (each) => {
+      const step = nextRepair(each);
+      if (step === "settled") expect(each).toMatchObject({ place: "link", hasData: true });
+      if (["link", "clear", "dropFormer"].includes(step)) expect(each.hasData).toBe(true);
+    }),
+    { numRuns: 500 },
+  );
+});
+
+test("moves and restores that crash at any step, with writes in between, lose no write", async () => {
+  const step = fc.record({ isRestore: fc.boolean(), changes: fc.nat(7), writesBeforeRepair: fc.boolean() });
+  await fc.assert(
+    fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
+      let disk: Disk = { path: "old" };
+      for (const { isRestore, changes, writesBeforeRepair } of steps) {
+        const name = disk.phase ? (isRestore ? "a restore" : "moving out") : "moving in";
+        for (const change of operations[name]?.slice(1, changes + 1) ?? [])
+          disk = { ...disk, ...(typeof change === "function" ? change(disk) : change) };
+        const writes = writesBeforeRepair && filesOf(disk) !== undefined;
+        if (writes) disk[disk.path === "link" ? "data" : "path"] = "newer";
+        disk = settled(disk);
+        expect(writes ? ["newer"] : name === "a restore" ? ["old", "restored"] : ["old"]).toContain(filesOf(disk));
+        disk[disk.path === "link" ? "data" : "path"] = "old";
+      }
+    }),
+  );
+});
+
 describe("space", () => {
   const mebibyte = 2 ** 20;
   const share = fc.integer({ min: 0, max: 100 });
@@ -198,12 +236,20 @@ describe("space", () => {
     );
   });
 
+  test("a pool whose chunks are all assigned grows although it is nearly empty", () => {
+    const space = { sizeBytes: 1_024 * mebibyte, usedBytes: 300 * mebibyte };
+    const disk = { hasPoints: true, diskBytes: 2 ** 40, diskFreeBytes: 2 ** 39 };
+    const stepWith = (assigned: number) =>
+      nextSpaceStep({ ...space, ...disk, comingBytes: metadataForecast(space, assigned * mebibyte) });
+    expect([stepWith(900), stepWith(1_000)]).toEqual(["fine", 1_472 * mebibyte]);
+  });
+
   test("a single upload of 50 MB leaves a small pool small", () => {
     const paces = [
       { bytesPerMs: 1e6, ms: 50 },
       { bytesPerMs: 0, ms: 5_000 },
     ];
-    expect(write({ sizeBytes: sizeFor(0), usedBytes: 12e6 }, paces, 100).sizeBytes).toBe(512 * mebibyte);
+    expect(write({ sizeBytes: sizeFor(0), usedBytes: 12e6 }, paces, 100).sizeBytes).toBe(384 * mebibyte);
   });
 
   test("restore points do not take the last fifth of a disk", () => {
@@ -246,6 +292,21 @@ describe("restore points", () => {
   test.each([1e11, -1e11])("outlast a jump of the clock by %d ms, or data that is emptied and then rests", (jumpMs) => {
     const before = after(Array(200).fill(minuteMs));
     expect(after([...Array(200).fill(minuteMs), jumpMs]).length).toBeGreaterThanOrEqual(before.length);
+  });
+
+  test("stay for 59 further ones, whatever the clock does or the data becomes", async () => {
+    const gaps = fc.array(fc.constantFrom(1, minuteMs, 3_600_000, 1e9, -1e9), {
+      minLength: 1,
+      maxLength: 90,
+      size: "max",
+    });
+    await fc.assert(
+      fc.property(gaps, (gapsMs) => {
+        const numbers = after(gapsMs).map(({ number }) => number);
+        expect(numbers.slice(-60)).toEqual(gapsMs.map((_, at) => at + 1).slice(-60));
+      }),
+      { numRuns: 20 },
+    );
   });
 
   test("are known by their names alone, and give way from the oldest on", () => {

@@ -15,6 +15,7 @@ const stepBytes = 64 * mebibyte;
 const roomBytesMin = 256 * mebibyte;
 const fastestBytesPerMs = mebibyte;
 const lookMsMax = 1_000;
+const lookStepMs = 16;
 const halfLifeMsMin = 1_000;
 
 export interface Space {
@@ -23,7 +24,7 @@ export interface Space {
 }
 
 export interface Demand extends Space {
-  /** What a copy or a fast writer is about to add. */
+  /** What a fast writer is about to add. */
   readonly comingBytes: number;
 }
 
@@ -43,7 +44,7 @@ export type SpaceStep = "fine" | "dropPoint" | "full" | number;
 export function nextSpaceStep(facts: SpaceFacts): SpaceStep {
   const { sizeBytes, usedBytes, comingBytes, hasPoints, diskBytes, diskFreeBytes } = facts;
   if (hasRoom(facts)) return "fine";
-  const wanted = sizeFor(usedBytes + comingBytes);
+  const wanted = sizeFor(usedBytes, comingBytes);
   if (hasPoints && !isUrgent(facts) && diskFreeBytes - (wanted - sizeBytes) < diskBytes / 5) return "dropPoint";
   const possible = Math.floor((sizeBytes + spareBytesOf(facts)) / stepBytes) * stepBytes;
   if (possible > sizeBytes) return Math.min(wanted, possible);
@@ -51,7 +52,15 @@ export function nextSpaceStep(facts: SpaceFacts): SpaceStep {
 }
 
 export function hasRoom({ sizeBytes, usedBytes, comingBytes }: Demand): boolean {
-  return sizeBytes - usedBytes - comingBytes >= roomFor(sizeBytes);
+  return sizeBytes - usedBytes >= Math.max(roomFor(sizeBytes), roomBytesMin + comingBytes);
+}
+
+/**
+ * Btrfs assigns space in chunks, to either content or metadata. After many deletions, half-empty chunks of content may
+ * leave no room for metadata, and new files fail in a pool that looks empty. Returns a forecast that makes it grow then.
+ */
+export function metadataForecast({ sizeBytes, usedBytes }: Space, assignedBytes: number): number {
+  return sizeBytes - assignedBytes < stepBytes ? Math.max(0, sizeBytes - usedBytes - roomBytesMin + stepBytes) : 0;
 }
 
 /** Whether the pool could fill while Btrfs frees the blocks of a snapshot, which takes seconds. */
@@ -64,22 +73,24 @@ export function spareBytesOf({ diskBytes, diskFreeBytes }: Disk): number {
   return diskFreeBytes - Math.min(Math.max(128 * mebibyte, diskBytes / 20), 2048 * mebibyte);
 }
 
-export function sizeFor(dataBytes: number): number {
-  const bytes = Math.max(sizeBytesMin, 1.5 * dataBytes, dataBytes + roomBytesMin + stepBytes);
+export function sizeFor(dataBytes: number, comingBytes = 0): number {
+  const bytes = Math.max(sizeBytesMin, 1.5 * dataBytes, dataBytes + 1.5 * comingBytes + roomBytesMin + stepBytes);
   return Math.ceil(bytes / stepBytes) * stepBytes;
 }
 
+/** The result is one of few values, so that several pools can share a wakeup. */
 export function nextLookMs({ sizeBytes, usedBytes }: Space): number {
-  return Math.min(lookMsMax, Math.max(roomBytesMin, sizeBytes - usedBytes) / 2 / fastestBytesPerMs);
+  const halfMs = Math.max(roomBytesMin, sizeBytes - usedBytes) / 2 / fastestBytesPerMs;
+  return Math.min(lookMsMax, Math.floor(halfMs / lookStepMs) * lookStepMs);
 }
 
 /**
- * Returns the new forecast: twice the recent writes, whose weight halves every second. So a single write of 50 MB asks
- * for 100 MB more, and a steady writer for three seconds of its pace. On a host that grows a pool slowly, it asks for more.
+ * Returns the new forecast: the recent writes, whose weight halves every second. So a single write of 50 MB asks for 50 MB
+ * more, and a steady writer for 1.4 s of its pace. On a host that grows a pool slowly, it asks for more.
  */
 export function forecast(comingBytes: number, look: { addedBytes: number; afterMs: number; growthMs: number }): number {
   const halfLifeMs = Math.max(halfLifeMsMin, 2 * look.growthMs);
-  return Math.floor(comingBytes * 0.5 ** (look.afterMs / halfLifeMs) + 2 * look.addedBytes);
+  return Math.floor(comingBytes * 0.5 ** (look.afterMs / halfLifeMs) + look.addedBytes);
 }
 
 function roomFor(sizeBytes: number): number {

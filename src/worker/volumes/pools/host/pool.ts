@@ -198,7 +198,10 @@ export class Pool {
       let timeMs = 0;
       await whileStill(async () => {
         timeMs = Date.now();
-        await shell(this.#mount, "exec btrfs -q subvolume snapshot -r live points/new");
+        await shell(this.#mount, "exec btrfs -q subvolume snapshot -r live points/new").catch((error: unknown) => {
+          this.faults.set("point", `the pool ${this.name} gets no restore points: ${messageOf(error)}`);
+          throw error;
+        });
       });
       const points = await this.points();
       const point = { number: (points.at(-1)?.number ?? 0) + 1, timeMs, cause, id: randomBytes(8).toString("hex") };

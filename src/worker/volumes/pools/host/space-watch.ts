@@ -13,6 +13,7 @@ import {
   forecast,
   hasRoom,
   isUrgent,
+  metadataForecast,
   nextLookMs,
   nextSpaceStep,
   type Space,
@@ -21,6 +22,8 @@ import {
 import { growImage, shell } from "./image.ts";
 
 const retryMs = 1_000;
+/** A timer may fire this much too early. */
+const slackMs = 2;
 /** Moving in leaves at least this much room in a pool that cannot grow as far as it should. */
 const spareBytesMin = 96 * 1024 * 1024;
 const never = new AbortController().signal;
@@ -45,8 +48,10 @@ export class SpaceWatch {
   readonly #log: Log;
   readonly #growth = new Semaphore(() => 1);
   #timer: NodeJS.Timeout | undefined;
-  #last: { readonly usedBytes: number; readonly atMs: number } | undefined;
+  #last: { readonly usedBytes: number; readonly contentBytes: number; readonly atMs: number } | undefined;
   #comingBytes = 0;
+  /** What Btrfs has assigned to chunks. */
+  #assignedBytes = 0;
   /** What the copies that have their room have yet to write. */
   #reservedBytes = 0;
   /** How long the last growth took. */
@@ -76,13 +81,15 @@ export class SpaceWatch {
   /** Counts the writes that are still in memory, which `statfs` leaves out. The kernel answers both without the disk. */
   get space(): Space {
     const { blocks, bavail, bsize } = statfsSync(this.#pool.live);
-    const usedBytes = (blocks - bavail) * bsize + this.#dataCounter("bytes_may_use");
+    const usedBytes = (blocks - bavail) * bsize + this.#counter("data/bytes_may_use");
     return { sizeBytes: blocks * bsize, usedBytes: Math.min(blocks * bsize, usedBytes) };
   }
 
   /** The content of all files, in `live` and in the restore points. */
   get contentBytes(): number {
-    return this.#dataCounter("bytes_used") + this.#dataCounter("bytes_reserved") + this.#dataCounter("bytes_may_use");
+    return (
+      this.#counter("data/bytes_used") + this.#counter("data/bytes_reserved") + this.#counter("data/bytes_may_use")
+    );
   }
 
   get disk(): Disk {
@@ -92,7 +99,7 @@ export class SpaceWatch {
 
   /** Grows the pool for a copy. No restore point gives way to it. */
   async reserve(bytes: number): Promise<void> {
-    await this.#grow(bytes, false);
+    await this.#grow({ copiedBytes: bytes, comingBytes: 0, hasPoints: false });
     const { sizeBytes, usedBytes } = this.space;
     this.#reservedBytes = bytes;
     if (sizeBytes - usedBytes >= bytes + spareBytesMin) return;
@@ -101,8 +108,8 @@ export class SpaceWatch {
     throw new SwarmError("ResourceExhausted", text);
   }
 
-  #dataCounter(name: string): number {
-    return Number(readFileSync(`/sys/fs/btrfs/${this.#pool.uuid()}/allocation/data/${name}`, "utf8"));
+  #counter(name: string): number {
+    return Number(readFileSync(`/sys/fs/btrfs/${this.#pool.uuid()}/allocation/${name}`, "utf8"));
   }
 
   #lookAfter(ms: number): void {
@@ -111,7 +118,8 @@ export class SpaceWatch {
       const nextMs = await this.#look().catch(() => retryMs);
       if (this.#timer === timer) this.#lookAfter(nextMs);
     };
-    const timer = setTimeout(() => void look(), ms).unref();
+    // Pools with the same period look at the same time.
+    const timer = setTimeout(() => void look(), ms && ms - ((performance.now() + slackMs) % ms) + slackMs).unref();
     this.#timer = timer;
   }
 
@@ -119,15 +127,19 @@ export class SpaceWatch {
   async #look(): Promise<number> {
     const { name, directory, faults } = this.#pool;
     const space = this.space;
-    const comingBytes = this.#forecast(space);
+    if (space.usedBytes !== this.#last?.usedBytes)
+      this.#assignedBytes = this.#counter("data/disk_total") + this.#counter("metadata/disk_total");
+    const comingBytes = Math.max(this.#forecast(space), metadataForecast(space, this.#assignedBytes));
     if (hasRoom({ ...space, comingBytes })) {
       faults.delete("space");
       return nextLookMs(space);
     }
     let failure: string | undefined;
-    const step = await this.#grow(comingBytes, await this.#pool.hasPoints()).catch((error: unknown) => {
-      failure = messageOf(error);
-    });
+    const step = await this.#grow({ copiedBytes: 0, comingBytes, hasPoints: await this.#pool.hasPoints() }).catch(
+      (error: unknown) => {
+        failure = messageOf(error);
+      },
+    );
     const now = { ...this.space, comingBytes: 0 };
     // A forecast may grow the pool, but only real use costs a restore point.
     if (hasRoom(now)) faults.delete("space");
@@ -140,20 +152,22 @@ export class SpaceWatch {
     return step === "fine" ? 0 : failure ? retryMs : nextLookMs(now);
   }
 
+  /** Only the content of files counts, because Btrfs takes the space for its metadata in large steps. */
   #forecast({ usedBytes }: Space): number {
     const atMs = performance.now();
-    const last = this.#last ?? { usedBytes, atMs };
-    const allBytes = Math.max(0, usedBytes - last.usedBytes);
+    const contentBytes = usedBytes === this.#last?.usedBytes ? this.#last.contentBytes : this.contentBytes;
+    const last = this.#last ?? { contentBytes, atMs };
+    const allBytes = Math.max(0, contentBytes - last.contentBytes);
     const addedBytes = Math.max(0, allBytes - this.#reservedBytes);
     this.#reservedBytes -= allBytes - addedBytes;
-    this.#last = { usedBytes, atMs };
+    this.#last = { usedBytes, contentBytes, atMs };
     const look = { addedBytes, afterMs: atMs - last.atMs, growthMs: this.#growthMs };
     this.#comingBytes = forecast(this.#comingBytes, look);
     return this.#comingBytes;
   }
 
   /** Returns why the pool grows no further. */
-  #grow(comingBytes: number, hasPoints: boolean): Promise<Refusal> {
+  #grow({ copiedBytes, ...facts }: { copiedBytes: number; comingBytes: number; hasPoints: boolean }): Promise<Refusal> {
     const { name, directory } = this.#pool;
     const grow = async (): Promise<Refusal> => {
       for (;;) {
@@ -161,7 +175,13 @@ export class SpaceWatch {
         // A crash may have come between the growth of the file and that of its file system.
         const fileBytes = statSync(join(directory, "pool.img")).size;
         const diskFreeBytes = disk.diskFreeBytes + Math.max(0, fileBytes - space.sizeBytes);
-        const step = nextSpaceStep({ ...space, ...disk, diskFreeBytes, comingBytes, hasPoints });
+        const step = nextSpaceStep({
+          ...space,
+          ...disk,
+          ...facts,
+          diskFreeBytes,
+          usedBytes: space.usedBytes + copiedBytes,
+        });
         if (typeof step !== "number") return step;
         const startMs = performance.now();
         await growImage(directory, Math.max(step, fileBytes));
