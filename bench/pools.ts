@@ -1,19 +1,37 @@
-// Compares a project in a pool with the same project on the disk itself: backups with 1 % changed, and a rollback.
-//   npm run bench -- pools [--megabytes 1000] [--rounds 5]
-// Meant for a quiet machine with free space for six times the data.
+// Compares a PostgreSQL project in a pool with the same project on the disk itself, and with plain restic, which keeps its
+// cache. Its volume also has 2,000 directories with one file each. The rounds of both sides alternate.
+//   npm run bench -- pools [--megabytes 1000] [--rounds 5] [--only-restic]
+//   npm run bench -- pools --idle 10
+// --only-restic: leaves out Skep's backups and rollbacks of the project on the disk, which need three times the space.
+// --idle: compares the CPU time of two daemons with this many idle projects each, in the smallest pools and without.
 
+import { readdirSync, readFileSync } from "node:fs";
 import { loadavg } from "node:os";
+import { dirname } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { StorageServer } from "../test/e2e/support/bucket.ts";
-import { busybox, realHosts, startHosts } from "../test/e2e/support/index.ts";
+import { postgresWithClients } from "../test/e2e/support/dump-images.ts";
+import { busybox, type Host, type Hosts, realHosts, startHosts } from "../test/e2e/support/index.ts";
 import { PooledProject, startOwnSwarm } from "../test/e2e/support/pooled-project.ts";
+import { programPath } from "../test/support/programs.ts";
 import { median } from "./support/cluster.ts";
 import { align } from "./support/report.ts";
 
 const { values: flags } = parseArgs({
-  options: { megabytes: { type: "string", default: "1000" }, rounds: { type: "string", default: "5" } },
+  options: {
+    megabytes: { type: "string", default: "1000" },
+    rounds: { type: "string", default: "5" },
+    "only-restic": { type: "boolean" },
+    idle: { type: "string" },
+  },
 });
-const fileBytes = Number(flags.megabytes) * 1e4;
+const directories = 2_000;
+const idleMs = 120_000;
+const timeoutMs = 900_000;
+const bin = dirname(programPath("postgres"));
+/** By measurement, and then by side. */
+const results = new Map<string, Map<string, number[]>>();
 
 const found = realHosts();
 if (!found.ok) {
@@ -21,44 +39,148 @@ if (!found.ok) {
   process.exit(2);
 }
 {
-  await using hosts = await startHosts(1, { images: [busybox] });
+  await using hosts = await startHosts(flags.idle ? 2 : 1, { images: [flags.idle ? busybox : postgresWithClients] });
+  for (const host of hosts.all) {
+    await PooledProject.mountSrv(host);
+    await startOwnSwarm(host);
+    await host.skep(["swarm", "update", "--dispatcher-heartbeat", "30s"]);
+  }
+  await (flags.idle ? measureIdle(hosts, Number(flags.idle)) : measureProjects(hosts));
+  const sides = ["local", "off", "restic"];
+  const cellOf = (values?: number[]) => (values ? median(values).toFixed(2) : "");
+  const rows = [...results].map(([what, by]) => [what, ...sides.map((side) => cellOf(by.get(side)))]);
+  console.log(align([["", "pool", "disk", "restic"], ...rows]));
+}
+
+function note(what: string, side: string, value: number): void {
+  const bySide = results.getOrInsertComputed(what, () => new Map());
+  bySide.getOrInsertComputed(side, () => []).push(value);
+  console.log(`${what}, ${side}: ${value.toFixed(2)} at a load of ${loadavg()[0]?.toFixed(1)}`);
+}
+
+async function measureProjects(hosts: Hosts): Promise<void> {
   const host = hosts.host(1);
-  await PooledProject.mountSrv(host);
-  await startOwnSwarm(host);
-  await host.skep(["swarm", "update", "--dispatcher-heartbeat", "30s"]);
-  const { url, envFile } = await StorageServer.start(hosts).then((server) => server.startRest());
-  await host.skep(["backup", "init", url, "--env-file", envFile], { timeoutMs: 200_000 });
-  for (const snapshots of ["local", "off"] as const) {
-    const row = await measure(new PooledProject(host, snapshots), snapshots);
-    console.log(align([["skep.snapshots", "pause", "backup", "rollback --data", "load"], row]));
+  const pool = new PooledProject(host, "local");
+  const disk = new PooledProject(host, "off");
+  const saved = flags["only-restic"] ? [pool] : [pool, disk];
+  const rounds = Array.from({ length: Number(flags.rounds) }, (_, at) => at + 1);
+  for (const project of [pool, disk]) await deploy(project, 0);
+  await pool.untilPooled(1);
+  // Most files repeat their first bytes, so that the repositories stay small.
+  await Promise.all([pool, disk].map((project) => writeFiles(project, 1, 4_096)));
+
+  const { url, env, envFile } = await StorageServer.start(hosts).then((server) => server.startRest());
+  const own = { RESTIC_REPOSITORY: `${url}/plain`, RESTIC_PASSWORD: "plain", RESTIC_CACHE_DIR: "/srv/cache" };
+  const restic = (...args: string[]) =>
+    host.exec([programPath("restic"), "-q", ...args], { env: { ...env, ...own }, timeoutMs });
+  const backUp = async ({ name }: PooledProject) =>
+    (await host.skep(["backup", "run", `${name}_rows`], { timeoutMs })).stdout;
+  if (flags["only-restic"]) await deploy(disk, 0, { "skep.backup": "off" });
+  await host.skep(["backup", "init", url, "--env-file", envFile], { timeoutMs });
+  await restic("init");
+  await Promise.all([restic("backup", disk.volumePath), ...saved.map(backUp)]);
+
+  for (const _ of rounds) {
+    for (const project of [pool, disk]) await writeFiles(project, 100);
+    for (const project of saved) {
+      const said = await timed("backup with 1% changed, s", project.name, host, () => backUp(project));
+      const [, amount, unit] = /paused for ([\d.]+) ?(m?s)/.exec(said) ?? [];
+      note("pause, s", project.name, Number(amount) / (unit === "ms" ? 1_000 : 1));
+    }
+    await timed("backup with 1% changed, s", "restic", host, () => restic("backup", disk.volumePath));
   }
+  for (const round of rounds) {
+    for (const project of saved) {
+      await deploy(project, round);
+      await timed("rollback --data until it serves, s", project.name, host, async () => {
+        await host.skep(["stack", "rollback", "--data", "--yes", project.name], { timeoutMs });
+        await untilServing(project);
+      });
+      await project.skep("volume prune --force");
+    }
+    if (round > 1 && flags["only-restic"]) continue;
+    const restore = () => restic("restore", "latest", "--target", "/srv/restored");
+    await timed("rollback --data until it serves, s", "restic", host, restore);
+    await host.exec(["rm", "-r", "/srv/restored"], { timeoutMs });
+  }
+  await measureCommits([pool, disk], rounds);
 }
 
-async function measure(project: PooledProject, snapshots: "off" | "local"): Promise<string[]> {
-  const volume = `${project.name}_rows`;
-  const deploy = (release: number) => project.up(snapshots, { pre_start: [{ command: ["echo", String(release)] }] });
-  const write = (name: number) => project.sh(`head -c ${fileBytes} /dev/urandom > ${project.volumePath}/${name}`);
-  await deploy(0);
-  if (snapshots === "local") await project.untilPooled();
-  for (let name = 0; name < 100; name++) await write(name);
-  const rounds: (readonly number[])[] = [];
-  for (let round = 1; round <= Number(flags.rounds); round++) {
-    // The first backup, and the first one after a restore, read every file.
-    await project.skep(`backup run ${volume}`);
-    await write(round);
-    const [backup, said] = await timed(() => project.skep(`backup run ${volume}`));
-    await deploy(round);
-    const [rollback] = await timed(() => project.skep(`stack rollback --data --yes ${project.name}`));
-    rounds.push([Number(/paused for ([\d.]+)s/.exec(said)?.[1]), backup, rollback]);
-    await project.skep("volume prune --force");
-  }
-  await project.skep("compose down -v");
-  const medians = [0, 1, 2].map((at) => `${median(rounds.map((each) => each[at] ?? Number.NaN)).toFixed(2)} s`);
-  return [snapshots, ...medians, (loadavg()[0] ?? 0).toFixed(1)];
+async function measureCommits(projects: readonly PooledProject[], rounds: readonly number[]): Promise<void> {
+  const pgbench = (project: PooledProject, options: string) =>
+    project.sh(`${bin}/pgbench -h ${project.volumePath} -U postgres ${options} postgres`);
+  for (const project of projects) await pgbench(project, "-i -q -s 2");
+  for (const _ of rounds)
+    for (const clients of [1, 8])
+      for (const project of projects) {
+        const said = await pgbench(project, `-n -N -T 3 -c ${clients}`);
+        note(`pgbench -c ${clients}, per s`, project.name, Number(/tps = ([\d.]+)/.exec(said)?.[1]));
+      }
 }
 
-async function timed(work: () => Promise<string>): Promise<readonly [seconds: number, output: string]> {
+async function deploy(project: PooledProject, release: number, labels: object = {}): Promise<void> {
+  const start = `cd /var/lib/postgresql/data; [ -d pg ] || ${bin}/initdb --no-sync --no-locale -A trust -D pg
+    rm -f pg/postmaster.pid .s.PGSQL*; exec ${bin}/postgres -D pg -h '' -k /var/lib/postgresql/data -c shared_buffers=64MB`;
+  await project.up("off", {
+    image: postgresWithClients.name,
+    command: ["sh", "-c", start],
+    volumes: ["rows:/var/lib/postgresql/data"],
+    pre_start: [{ command: ["echo", String(release)] }],
+    stop_signal: "SIGINT",
+    deploy: { labels: { "skep.snapshots": project.name, ...labels }, update_config: { monitor: "1ms" } },
+  });
+  await untilServing(project);
+}
+
+function untilServing(project: PooledProject): Promise<string> {
+  return project.sh(`until ${bin}/pg_isready -q -U postgres -h ${project.volumePath}; do sleep 0.05; done`);
+}
+
+/** Gives the file of every `step`th directory a new content, which repeats its first `periodBytes`. */
+async function writeFiles({ host, volumePath }: PooledProject, step: number, periodBytes = Infinity): Promise<void> {
+  const length = Math.round((Number(flags.megabytes) * 1e6) / directories);
+  const script = `for (let at = 0; at < ${directories}; at += ${step}) {
+    const period = require("node:crypto").randomBytes(${Math.min(length, periodBytes)});
+    fs.mkdirSync("${volumePath}/folder" + at, { recursive: true });
+    fs.writeFileSync("${volumePath}/folder" + at + "/file", Buffer.alloc(${length}, period));
+  }`;
+  await host.exec([process.execPath, "-e", script], { timeoutMs });
+}
+
+/** First lets the disk and the host's own restic finish. */
+async function timed<T>(what: string, side: string, host: Host, work: () => Promise<T>): Promise<T> {
+  const rest = `sync -f /srv; calm=0
+    while [ $calm -lt 6 ]; do sleep 0.2; calm=$((calm + 1)); pgrep -x restic && calm=0; done; :`;
+  await host.exec(["sh", "-c", rest], { timeoutMs });
   const startMs = performance.now();
-  const output = await work();
-  return [(performance.now() - startMs) / 1_000, output];
+  const result = await work();
+  note(what, side, (performance.now() - startMs) / 1_000);
+  return result;
+}
+
+async function measureIdle(hosts: Hosts, count: number): Promise<void> {
+  const sides = [
+    { side: "local", host: hosts.host(1) },
+    { side: "off", host: hosts.host(2) },
+  ] as const;
+  for (let at = 0; at < count; at++)
+    for (const { side, host } of sides)
+      await new PooledProject(host, `idle${at}`).up(side, { command: ["sleep", "9999"], volumes: ["rows:/d"] });
+  await new PooledProject(hosts.host(1), `idle${count - 1}`).untilPooled(1);
+  await sleep(idleMs / 4);
+  const before = sides.map(({ host }) => cpuMsOf(host));
+  await sleep(idleMs);
+  for (const [at, { side, host }] of sides.entries())
+    note(`${count} idle groups, % of a core`, side, (100 * (cpuMsOf(host) - (before[at] ?? 0))) / idleMs);
+}
+
+/** Of the daemon's threads, and of the programs that it has run. */
+function cpuMsOf({ daemon: { pid } }: Host): number {
+  const [children = 0, childrenInKernel = 0] =
+    readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]?.split(" ").slice(13) ?? [];
+  const threads = readdirSync(`/proc/${pid}/task`).map((id) =>
+    readFileSync(`/proc/${pid}/task/${id}/schedstat`, "utf8"),
+  );
+  const ownMs = threads.reduce((sum, text) => sum + Number.parseInt(text, 10) / 1e6, 0);
+  return ownMs + 10 * (Number(children) + Number(childrenInKernel));
 }
