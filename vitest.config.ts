@@ -66,7 +66,7 @@ class SlowFirst extends BaseSequencer {
 const long = ["test/e2e/**/*.long.test.ts"];
 /** These build dist/ again, look for leftover hosts, or raise their CPU priority and would starve the hosts of other files. */
 const longAlone = [
-  "test/e2e/{manual/{demo,demo-engine,postgres},harness/hosts,daily-work/full-streams,install/machine}.long.test.ts",
+  "test/e2e/{manual/{demo,demo-engine,postgres},harness/hosts,daily-work/full-streams,install/{machine,old-kernel}}.long.test.ts",
 ];
 
 const onHosts = { testTimeout: 180_000, hookTimeout: 180_000, expect: { poll: { timeout: 60_000, interval: 250 } } };

@@ -79,7 +79,7 @@ export const areas: Readonly<Record<string, Area>> = {
   install: {
     names: ["machines"],
     sources: ["bin/", "packaging/", "scripts/{build.mjs,bundle.mjs,release}", "src/daemon/process/"],
-    tests: ["install/", "!install/machine."],
+    tests: ["install/", "!install/{machine,old-kernel}."],
   },
   internet: {
     names: ["host-firewall", "input-rules", "tunnel", "zones"],
@@ -108,6 +108,8 @@ export const areas: Readonly<Record<string, Area>> = {
   // One file, which waits for each failover.
   postgres: { sources: ["docs/guides/postgres.md", "examples/postgres/"], tests: ["manual/postgres"], isLarge: true },
   pools: { names: ["pools"], tests: ["volumes/pool"] },
+  // One file, which emulates a machine.
+  "pools-kernel": { sources: ["src/worker/volumes/pools/host/image.ts"], tests: ["install/old-kernel."] },
   previews: { names: ["previews"], sources: ["examples/git/"], tests: ["previews/"] },
   "project-files": {
     names: ["mounts", "project-files"],

@@ -84,6 +84,12 @@ export class Machine {
     return (await this.#laptop.exec(command, { timeoutMs: hangsMs, ...options })).stdout;
   }
 
+  /** Types a line, and writes its output to a file of the run. */
+  async download(line: string, path: string): Promise<void> {
+    const command = ["sh", "-c", 'exec "$@" > "$0"', path, ...this.#ssh, `set -e -o pipefail; ${line}`];
+    await this.#laptop.exec(command, { timeoutMs: hangsMs });
+  }
+
   /** Runs the laptop's `skep` against the machine's daemon. */
   skep(args: readonly string[], options: RunOptions = {}): Promise<Result> {
     return this.#laptop.skep(["-H", `unix://${this.daemon.socketPath}`, ...args], { timeoutMs: hangsMs, ...options });

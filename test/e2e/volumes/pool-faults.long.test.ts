@@ -54,6 +54,26 @@ onRealHosts(...needs(["btrfs", "rsync", "mkfs.ext4", "systemd"], "pools with fau
     await shop.skep("compose down -v");
   });
 
+  test.concurrent("small files find room after large ones have left gaps", async () => {
+    const shop = new PooledProject(hosts.host(1), "gaps");
+    await shop.up("local", { volumes: ["rows:/d"] });
+    await shop.untilPooled(1);
+    await shop.sh(`cd ${shop.volumePath}; for n in $(seq 100 499); do head -c 1M /dev/zero > large$n; sleep 0.01; done
+      sync -f .; rm large*[1-9]; btrfs -q subvolume delete ${shop.pool}/mnt/points/0*; sync -f .
+      mkdir small; head -c 400M /dev/zero | split -b 2000 -a 4 - small/`);
+    await shop.skep("compose down -v");
+  });
+
+  test.concurrent("a snapshot that fails is a problem", async () => {
+    const shop = new PooledProject(hosts.host(1), "stuck");
+    await shop.up("local", { volumes: ["rows:/d"] });
+    await shop.untilPooled(1);
+    await shop.sh(`chattr +i ${shop.pool}/mnt/points`);
+    await shop.until("the failure is a problem", async () =>
+      (await shop.host.skep(["system", "status"], { mayFail: true })).stdout.includes("stuck gets no restore points"),
+    );
+  });
+
   test.concurrent("on a full disk, restore points give way to a burst, and then the lack of space is a problem", async () => {
     const shop = new PooledProject(hosts.host(2), "full");
     const dataDirectory = shop.host.daemon.dataDirectory;

@@ -1,8 +1,10 @@
 // Projects with `skep.snapshots=local`, on a manager that runs them and a worker to move to. A third
 // host is a swarm of its own, which reboots and has backups.
 
+import * as fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { needs } from "../../support/programs.ts";
+import { newPage, startBrowser, startUi } from "../support/browser.ts";
 import { StorageServer } from "../support/bucket.ts";
 import { busybox, type Hosts, startHosts } from "../support/index.ts";
 import { onRealHosts } from "../support/on-real-hosts.ts";
@@ -32,11 +34,11 @@ onRealHosts(...needs(["btrfs", "restic", "rclone", "rsync", "git"], "pools", { t
       test("a new project starts in its pool, and `down -v` removes only the volume", async () => {
         const shop = projectOf("fresh");
         await shop.up("local");
-        const first = await shop.containerId();
+        const first = await shop.until("the task runs", () => shop.containerId());
         expect(await shop.links()).toBe(2);
         await shop.untilPooled();
         expect(await shop.skep("compose up -d --wait")).not.toContain("WARNING");
-        expect(await shop.containerId()).toBe(first);
+        expect(await shop.until("the task is not paused", () => shop.containerId())).toBe(first);
         expect(await shop.sh(`stat -c '%s %a' ${shop.pool}/pool.img`)).toBe(`${384 * 2 ** 20} 600`);
         // Only root reaches a volume, also in a pool.
         await expect(
@@ -51,6 +53,24 @@ onRealHosts(...needs(["btrfs", "restic", "rclone", "rsync", "git"], "pools", { t
         expect(await shop.count()).toBeGreaterThan(count);
         await shop.skep("compose down -v");
         expect(await shop.sh(`ls ${shop.pool}/mnt/live; ls files/`)).toMatch(/^_srv-fresh-files-\w+\nlast/);
+      });
+
+      test(...needs(["chromium"], "the dashboard shows the restore points and their space"), async () => {
+        const shop = projectOf("shown");
+        await shop.up("local", { volumes: ["rows:/d"] });
+        await shop.untilPooled(1);
+        const ui = startUi(shop.host.daemon.socketPath);
+        try {
+          await using browser = await startBrowser();
+          const { page } = await newPage(browser);
+          await page.goto(await ui.nextAddress());
+          await page.getByRole("link", { name: "Volumes" }).first().click();
+          const row = page.getByRole("row").filter({ hasText: "shown_rows" }).filter({ hasText: "Pool:" });
+          expect(await row.innerText()).toMatch(/\d+ \([\d.]+ ?\w+\), the last .*\s+Pool: .* of .* used/);
+        } finally {
+          await ui.stop();
+        }
+        await shop.skep("compose down -v");
       });
 
       test("the pool goes with its last volume, which the engine's prune does not take", async () => {
@@ -201,6 +221,34 @@ onRealHosts(...needs(["btrfs", "restic", "rclone", "rsync", "git"], "pools", { t
         expect(await shop.skep("volume ls")).not.toContain("preview_rows");
       });
 
+      test("no container, prune or emptied volume changes a restore point", async () => {
+        const shop = projectOf("still");
+        const { host } = shop;
+        await shop.up("local", { volumes: ["rows:/d"] });
+        await shop.untilPooled(1);
+        const point = await shop.sh(`ls -d ${shop.pool}/mnt/points/0* | tail -n 1`);
+        const describe = () => shop.sh(`cd ${point}; find . -printf '%p %m %U %s %T@\\n' -type f -exec md5sum {} +`);
+        const before = await describe();
+        await shop.skep("compose down");
+        const asRoot = (script: string) =>
+          `run --rm -u 0 -v still_rows:/d ${busybox.name} sh -c`.split(" ").concat(script);
+        const commands = [
+          asRoot("echo other > /d/log; chmod 0 /d/log; chown 5 /d /d/log"),
+          asRoot("dd if=/dev/zero of=/d/log bs=1 count=2 conv=notrunc"),
+          asRoot("rm -rf /d/*"),
+          ["volume", "prune", "--all", "--force", "--filter", "label=com.docker.stack.namespace=still"],
+          ["volume", "rm", "--force", "still_rows"],
+        ];
+        const [sequence = []] = fc.sample(fc.shuffledSubarray(commands, { minLength: commands.length }), 1);
+        for (const command of sequence) {
+          await host.docker(command, { to: "engine", mayFail: command[0] === "volume" });
+          expect(await describe(), sequence.join("\n")).toBe(before);
+        }
+        const newest = `$(ls -d ${shop.pool}/mnt/points/0* | tail -n 1)/still_rows/data`;
+        await shop.until("a restore point shows the emptied volume", async () => !(await shop.sh(`ls ${newest}`)));
+        expect(await describe()).toBe(before);
+      });
+
       test("what a pool cannot hold is refused before any change", async () => {
         const shop = projectOf("odd");
         await shop.write("local", { volumes: ["./files:/www", "./files/uploads:/d"] });
@@ -276,11 +324,16 @@ onRealHosts(...needs(["btrfs", "restic", "rclone", "rsync", "git"], "pools", { t
     }, async () => {
       const shop = new PooledProject(hosts.host(3), "boot");
       await shop.sh(`head -c 40M /dev/urandom > ${shop.volumePath}/big`);
-      const { url, envFile } = await StorageServer.start(hosts).then((server) => server.startRest());
-      await shop.skep(`backup init ${url} --env-file ${envFile}`);
+      const server = await StorageServer.start(hosts);
+      const target = await server.startRest();
+      await shop.skep(`backup init ${target.url} --env-file ${target.envFile} --recovery-key-file /srv/key`);
+      await shop.sh(`cd ${shop.volumePath}; mkdir d{1..300}; for each in d*; do echo $each > $each/f; done`);
       await shop.skep("backup run boot_rows");
       await shop.sh(`cd ${shop.volumePath}; echo new > small; md5sum big small > /srv/boot/sums`);
       await shop.skep("backup run boot_rows");
+      const key = await shop.sh("cat /srv/key");
+      const { stdout } = await server.restic(target, "volume-boot_rows", key, ["snapshots", "--json"]);
+      expect(JSON.parse(stdout).at(-1).summary).toMatchObject({ files_new: 1, dirs_unmodified: 300 });
       expect(await shop.sh(`ls ${shop.pool}/mnt/points`)).toMatch(/_backup_/);
       // A snapshot would have it as an empty directory.
       await shop.sh(`btrfs -q subvolume create ${shop.volumePath}/nested`);
