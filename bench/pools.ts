@@ -11,6 +11,7 @@ import { dirname } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { StorageServer } from "../test/e2e/support/bucket.ts";
+import { skepProgram } from "../test/e2e/support/daemon.ts";
 import { postgresWithClients } from "../test/e2e/support/dump-images.ts";
 import { busybox, type Host, type Hosts, realHosts, startHosts } from "../test/e2e/support/index.ts";
 import { PooledProject, startOwnSwarm } from "../test/e2e/support/pooled-project.ts";
@@ -71,10 +72,18 @@ async function measureProjects(hosts: Hosts): Promise<void> {
 
   const { url, env, envFile } = await StorageServer.start(hosts).then((server) => server.startRest());
   const own = { RESTIC_REPOSITORY: `${url}/plain`, RESTIC_PASSWORD: "plain", RESTIC_CACHE_DIR: "/srv/cache" };
-  const restic = (...args: string[]) =>
-    host.exec([programPath("restic"), "-q", ...args], { env: { ...env, ...own }, timeoutMs });
-  const backUp = async ({ name }: PooledProject) =>
-    (await host.skep(["backup", "run", `${name}_rows`], { timeoutMs })).stdout;
+  let cpuSeconds = 0;
+  /** Also sets `cpuSeconds`, which includes the daemon and its restic. */
+  const run = async (...command: string[]): Promise<string> => {
+    const beforeMs = cpuMsOf(host);
+    const options = { env: { ...env, ...own, SKEP_HOST: `unix://${host.daemon.socketPath}` }, timeoutMs };
+    const { stdout, stderr } = await host.exec(["bash", "-c", 'TIMEFORMAT="%U %S"; time "$@"', "", ...command], options);
+    const [, user, system] = /([\d.]+) ([\d.]+)\n$/.exec(stderr) ?? [];
+    cpuSeconds = Number(user) + Number(system) + (cpuMsOf(host) - beforeMs) / 1_000;
+    return stdout;
+  };
+  const restic = (...args: string[]) => run(programPath("restic"), "-q", ...args);
+  const backUp = ({ name }: PooledProject) => run(...skepProgram, "backup", "run", `${name}_rows`);
   if (flags["only-restic"]) await deploy(disk, 0, { "skep.backup": "off" });
   await host.skep(["backup", "init", url, "--env-file", envFile], { timeoutMs });
   await restic("init");
@@ -84,10 +93,12 @@ async function measureProjects(hosts: Hosts): Promise<void> {
     for (const project of [pool, disk]) await writeFiles(project, 100);
     for (const project of saved) {
       const said = await timed("backup with 1% changed, s", project.name, host, () => backUp(project));
+      note("the same, CPU s", project.name, cpuSeconds);
       const [, amount, unit] = /paused for ([\d.]+) ?(m?s)/.exec(said) ?? [];
       note("pause, s", project.name, Number(amount) / (unit === "ms" ? 1_000 : 1));
     }
     await timed("backup with 1% changed, s", "restic", host, () => restic("backup", disk.volumePath));
+    note("the same, CPU s", "restic", cpuSeconds);
   }
   for (const round of rounds) {
     for (const project of saved) {

@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { needs } from "../../support/programs.ts";
 import { importImage } from "../support/images.ts";
-import { type Hosts, startHosts } from "../support/index.ts";
+import { eventually, type Hosts, startHosts } from "../support/index.ts";
 import { Machine, machinePrograms } from "../support/machine.ts";
 import { onRealHosts } from "../support/on-real-hosts.ts";
 import {
@@ -14,6 +14,7 @@ import {
   databasePrograms,
   deployDatabases,
   hasTablesScript,
+  nextPointScript,
 } from "../support/pooled-databases.ts";
 import { PooledProject } from "../support/pooled-project.ts";
 import { scaled } from "../support/scale.ts";
@@ -24,7 +25,8 @@ const rounds = Number(process.env["SKEP_POOL_POINTS"] ?? scaled({ release: 8, so
 /** The points between two scrubs. */
 const batch = 20;
 const timeout = 1_800_000 + rounds * 60_000;
-const patiently = { timeout: 600_000, interval: 3_000 };
+const until = (what: string, look: () => Promise<unknown>) =>
+  eventually(look, { what, withinMs: 600_000, everyMs: 5_000 }).then(() => console.info(what));
 const mount = "/var/lib/skep-pools/shop/mnt";
 
 onRealHosts(
@@ -43,7 +45,7 @@ onRealHosts(
       for (let round = 0; round < count; round++) {
         await deploy();
         const stream = `${shop.host.directory}/stream-${release}`;
-        const send = `cd ${mount}/points; set -- *_deploy_*; point=\${!#}; echo $point
+        const send = `cd ${mount}/points; ${nextPointScript(sent)}; echo $point
           btrfs -q send ${sent && `-p ${sent}`} $point ${sent ? "" : "| gzip -1"}`;
         await vm.download(send, stream);
         const unpack = sent ? "cat" : "gunzip";
@@ -88,12 +90,11 @@ onRealHosts(
       await vm.type("cat > skep.deb; dpkg --install skep.deb", { input: readFileSync(deb.deb) });
       for (const image of databaseImages) await importImage(vm.engine, image);
       await vm.type(`skep swarm join --token ${token} ${h1.address}:2377`);
-      await expect.poll(() => shop.skep("node inspect -f {{.Status.State}} vm"), patiently).toBe("ready");
-      console.info("the machine has joined");
+      await until("the node is ready", async () => (await shop.skep("node inspect -f {{.Status.State}} vm")) === "ready");
       await deploy();
-      await expect.poll(() => vm.type(hasTablesScript(mount)), patiently).toContain("t.ibd");
+      await until("the databases have rows", () => vm.type(hasTablesScript(mount)));
       const pooled = async () => (await shop.skep("volume ls --format {{.Points}}")).match(/^\d/gm)?.length;
-      await expect.poll(pooled, patiently).toBe(4);
+      await until("the leader knows the pool", async () => (await pooled()) === 4);
     }, timeout);
 
     afterEach(async ({ task }) => {
@@ -119,7 +120,7 @@ onRealHosts(
         const files = "*uploads*/data *lite*/data/db-wal shop_maria/data/ib_logfile0";
         return vm.type(`cd ${mount}/live; find ${files} -maxdepth 0 -newermt '5 seconds ago' | wc -l`);
       };
-      await expect.poll(writes, patiently).toBe("3\n");
+      await until("the databases write", async () => (await writes()) === "3\n");
       for (let left = rounds - batch / 4; left > 0; left -= batch) {
         await takeAndCheck(Math.min(left, batch));
         for (const [at, count] of rows.entries()) expect(count).toBeGreaterThan(before[at] ?? 0);

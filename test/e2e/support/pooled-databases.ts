@@ -92,6 +92,11 @@ export function hasTablesScript(mount: string): string {
   return `cd ${mount}/live; ls shop_maria/data/d/t.ibd *lite*/data/db; [ $(ls *uploads*/data | wc -l) -gt 5 ]`;
 }
 
+/** A script for the directory `points`, which waits until the last deploy's point differs from `known`, and sets `point`. */
+export function nextPointScript(known: string): string {
+  return `until set -- *_deploy_*; point=\${!#}; [ -e "$point" -a "$point" != "${known}" ]; do sleep 0.3; done`;
+}
+
 /**
  * Starts the databases on a writable snapshot of a point, and returns their numbers of rows. Throws unless each passes
  * its own check, each transaction of MariaDB is whole, and each order has its upload.

@@ -11,6 +11,7 @@ import {
   databasePrograms,
   deployDatabases,
   hasTablesScript,
+  nextPointScript,
 } from "../support/pooled-databases.ts";
 import { PooledProject } from "../support/pooled-project.ts";
 import { scaled } from "../support/scale.ts";
@@ -53,10 +54,11 @@ onRealHosts(...needs(databasePrograms, "databases in a pool", { timeout: 300_000
 
   test("each restore point passes the databases' own checks, and each order has its upload", async () => {
     let before: readonly number[] = [0, 0, 0];
+    let point = "";
     for (let round = 1; round <= rounds; round++) {
       await deploy();
-      const point = await shop.sh(`ls -d ${shop.pool}/mnt/points/*_deploy_* | tail -n 1`);
-      const counts = await checkPoint(shop, `${shop.pool}/mnt`, point);
+      point = await shop.sh(`cd ${shop.pool}/mnt/points; ${nextPointScript(point)}; echo $point`);
+      const counts = await checkPoint(shop, `${shop.pool}/mnt`, `points/${point}`);
       for (const [at, count] of counts.entries()) expect(count).toBeGreaterThan(before[at] ?? 0);
       before = counts;
       if (round % 10 === 0) console.info(`${round} points, the last with ${counts.join(", ")} rows`);

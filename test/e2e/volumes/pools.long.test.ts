@@ -194,7 +194,7 @@ onRealHosts(...needs(["btrfs", "restic", "rclone", "rsync", "git"], "pools", { t
         expect(await shop.up("off", withStep(0))).toMatch(/dropped_rows moves out of its pool.*after 7 days/);
         await shop.until("the data has moved out", async () => (await inspect()).KeptUntil);
         expect([await isLink(), await shop.sh(`cat ${shop.volumePath}/price`)]).toEqual([false, "0"]);
-        await shop.until("the points take the file's space", async () => (await inspect()).PointsSize > 30 * 2 ** 20);
+        expect((await inspect()).PointsSize).toBeGreaterThanOrEqual(30 * 2 ** 20);
         expect(await shop.skep("volume ls")).toMatch(
           /dropped_rows .* \d+ \(3\d\.?\d*MB\) +moved out; 403MB kept until/,
         );
@@ -239,7 +239,7 @@ onRealHosts(...needs(["btrfs", "restic", "rclone", "rsync", "git"], "pools", { t
           ["volume", "prune", "--all", "--force", "--filter", "label=com.docker.stack.namespace=still"],
           ["volume", "rm", "--force", "still_rows"],
         ];
-        const [sequence = []] = fc.sample(fc.shuffledSubarray(commands, { minLength: commands.length }), 1);
+        const [sequence = []] = await fc.sample(fc.shuffledSubarray(commands, { minLength: commands.length }), 1);
         for (const command of sequence) {
           await host.docker(command, { to: "engine", mayFail: command[0] === "volume" });
           expect(await describe(), sequence.join("\n")).toBe(before);

@@ -262,6 +262,8 @@ describe("space", () => {
     };
     expect(nextSpaceStep({ ...facts, diskFreeBytes: 8_000 * mebibyte })).toBe("dropPoint");
     expect(nextSpaceStep({ ...facts, diskFreeBytes: 9_000 * mebibyte })).toBe(4_800 * mebibyte);
+    const largeDisk = { diskBytes: 400_000 * mebibyte, diskFreeBytes: 50_000 * mebibyte };
+    expect(nextSpaceStep({ ...facts, ...largeDisk })).toBe(4_800 * mebibyte);
   });
 });
 

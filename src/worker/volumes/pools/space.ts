@@ -45,7 +45,9 @@ export function nextSpaceStep(facts: SpaceFacts): SpaceStep {
   const { sizeBytes, usedBytes, comingBytes, hasPoints, diskBytes, diskFreeBytes } = facts;
   if (hasRoom(facts)) return "fine";
   const wanted = sizeFor(usedBytes, comingBytes);
-  if (hasPoints && !isUrgent(facts) && diskFreeBytes - (wanted - sizeBytes) < diskBytes / 5) return "dropPoint";
+  // A pool that is small beside the free space is not what fills the disk, so its points would go in vain.
+  const crowdsDisk = diskFreeBytes - (wanted - sizeBytes) < Math.min(diskBytes / 5, 4 * wanted);
+  if (hasPoints && crowdsDisk && !isUrgent(facts)) return "dropPoint";
   const possible = Math.floor((sizeBytes + spareBytesOf(facts)) / stepBytes) * stepBytes;
   if (possible > sizeBytes) return Math.min(wanted, possible);
   return hasPoints ? "dropPoint" : "full";
