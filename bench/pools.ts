@@ -77,7 +77,10 @@ async function measureProjects(hosts: Hosts): Promise<void> {
   const run = async (...command: string[]): Promise<string> => {
     const beforeMs = cpuMsOf(host);
     const options = { env: { ...env, ...own, SKEP_HOST: `unix://${host.daemon.socketPath}` }, timeoutMs };
-    const { stdout, stderr } = await host.exec(["bash", "-c", 'TIMEFORMAT="%U %S"; time "$@"', "", ...command], options);
+    const { stdout, stderr } = await host.exec(
+      ["bash", "-c", 'TIMEFORMAT="%U %S"; time "$@"', "", ...command],
+      options,
+    );
     const [, user, system] = /([\d.]+) ([\d.]+)\n$/.exec(stderr) ?? [];
     cpuSeconds = Number(user) + Number(system) + (cpuMsOf(host) - beforeMs) / 1_000;
     return stdout;

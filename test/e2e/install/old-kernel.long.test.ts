@@ -90,7 +90,10 @@ onRealHosts(
       await vm.type("cat > skep.deb; dpkg --install skep.deb", { input: readFileSync(deb.deb) });
       for (const image of databaseImages) await importImage(vm.engine, image);
       await vm.type(`skep swarm join --token ${token} ${h1.address}:2377`);
-      await until("the node is ready", async () => (await shop.skep("node inspect -f {{.Status.State}} vm")) === "ready");
+      await until(
+        "the node is ready",
+        async () => (await shop.skep("node inspect -f {{.Status.State}} vm")) === "ready",
+      );
       await deploy();
       await until("the databases have rows", () => vm.type(hasTablesScript(mount)));
       const pooled = async () => (await shop.skep("volume ls --format {{.Points}}")).match(/^\d/gm)?.length;

@@ -187,7 +187,8 @@ onRealHosts(...needs(["btrfs", "restic", "rclone", "rsync", "git"], "pools", { t
           pre_start: [{ command: ["sh", "-c", `echo ${price} > /d/price`] }],
         });
         const isLink = async () => (await shop.sh(`find ${shop.volumePath} -maxdepth 0 -type l`)) !== "";
-        const inspect = async () => JSON.parse(await shop.skep("volume inspect dropped_rows"))[0].Copies[0].Pool;
+        const inspect = async () =>
+          JSON.parse((await shop.host.skep(["volume", "inspect", "dropped_rows"])).stdout)[0].Copies[0].Pool;
         await shop.up("local", withStep(7));
         await shop.untilPooled(1);
         await shop.sh(`head -c 30M /dev/urandom > ${shop.volumePath}/big`);
