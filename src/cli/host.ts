@@ -44,7 +44,8 @@ function tcpAddress(host: string, rest: string, tls: TlsFiles | undefined): Addr
   const [, bracketed, plain, port] = /^(?:\[([0-9a-fA-F:.%]+)\]|([^:/[\]]*))(?::(\d{1,5}))?\/?$/.exec(rest) ?? [];
   const name = bracketed ?? plain;
   if (name === undefined) throw badHost(host, "expected tcp://HOST:PORT");
-  const number = port === undefined ? (tls === undefined ? defaultPort : defaultTlsPort) : Number(port);
+  const usualPort = tls === undefined ? defaultPort : defaultTlsPort;
+  const number = Number(port ?? usualPort);
   if (number < 1 || number > 65_535) throw badHost(host, "the port is not between 1 and 65535");
   return { kind: "tcp", host: name === "" ? "localhost" : name, port: number, ...(tls === undefined ? {} : { tls }) };
 }

@@ -26,14 +26,14 @@ function sorted(names: ReadonlySet<string>): string[] {
 }
 
 export function capabilitiesToCreate(add: readonly string[], drop: readonly string[]): Capabilities {
-  const added = setOf(add);
-  const dropped = setOf(drop);
-  added.delete(reset);
-  dropped.delete(reset);
-  if (added.has(all)) added.forEach((name) => name !== all && added.delete(name));
-  if (dropped.has(all)) dropped.forEach((name) => name !== all && dropped.delete(name));
-  for (const name of added) dropped.delete(name);
-  return { added: sorted(added), dropped: sorted(dropped) };
+  const added = withoutRedundant(setOf(add));
+  const dropped = withoutRedundant(setOf(drop));
+  return { added: sorted(added), dropped: sorted(dropped.difference(added)) };
+}
+
+/** ALL includes every other name, and a new service has nothing to reset. */
+function withoutRedundant(names: ReadonlySet<string>): ReadonlySet<string> {
+  return names.has(all) ? new Set([all]) : names.difference(new Set([reset]));
 }
 
 /** Applies the capability flags. Dropping an added one only takes it off that list, and the other way round. */
@@ -63,8 +63,11 @@ export function keptCapabilities(
   drop: readonly string[],
 ): readonly string[] {
   const isDefault = (name: string): boolean => name === all || defaultCapabilities.includes(name.replace("CAP_", ""));
-  const isKept = (name: string): boolean =>
-    !after.dropped.includes(name) && (after.added.includes(all) || (isDefault(name) && !after.dropped.includes(all)));
+  const isKept = (name: string): boolean => {
+    if (after.dropped.includes(name)) return false;
+    if (after.added.includes(all)) return true;
+    return isDefault(name) && !after.dropped.includes(all);
+  };
   const toDrop = setOf(drop);
   const kept = new Set([
     ...[...toDrop].filter((name) => name !== reset && isKept(name)),

@@ -19,7 +19,8 @@ export function compare(a: unknown, b: unknown): number {
   const left = basic(a);
   const right = basic(b);
   requireSameKind(left, right);
-  if (left.kind === "bool" || left.kind === "nil" || left.value === null || right.value === null) throw badType();
+  // Booleans and nil have no order.
+  if (left.kind === "bool" || left.value === null || right.value === null) throw badType();
   if (left.value === right.value) return 0;
   return left.value < right.value ? -1 : 1;
 }
@@ -50,7 +51,7 @@ function basic(value: unknown): Basic {
 /** A typed scalar (an enum, a duration) is compared by its value, and a nil pointer as nil. */
 function ofObject(object: TemplateObject): Basic {
   const plain = object.toJSON();
-  if (plain instanceof TemplateObject || (typeof plain === "object" && plain !== null)) throw badType();
+  if (typeof plain === "object" && plain !== null) throw badType();
   return basic(plain);
 }
 

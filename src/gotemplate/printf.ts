@@ -58,7 +58,8 @@ function goKind(value: unknown): string {
 }
 
 function formatOne(spec: Spec, value: unknown): string {
-  const plain = value instanceof TemplateObject && spec.verb !== "v" && spec.verb !== "s" ? value.toJSON() : value;
+  const printsAsText = spec.verb === "v" || spec.verb === "s";
+  const plain = value instanceof TemplateObject && !printsAsText ? value.toJSON() : value;
   const body = verbText(spec, plain);
   return body === undefined ? badVerb(spec, value) : padded(spec, body, plain);
 }
@@ -105,7 +106,8 @@ function integerText({ verb, flags }: Spec, value: number): string | undefined {
   const digits = integerDigits(verb, Math.abs(value), flags.includes("#"));
   if (digits === undefined) return undefined;
   if (value < 0) return `-${digits}`;
-  if (flags.includes("+") && verb !== "c" && verb !== "q" && verb !== "U") return `+${digits}`;
+  const isCharacter = verb === "c" || verb === "q" || verb === "U";
+  if (flags.includes("+") && !isCharacter) return `+${digits}`;
   return flags.includes(" ") ? ` ${digits}` : digits;
 }
 
@@ -136,7 +138,8 @@ function integerDigits(verb: string, value: number, alternate: boolean): string 
 
 function floatText({ verb, precision, flags }: Spec, value: number): string | undefined {
   const digits = floatDigits(verb, value, precision);
-  return digits !== undefined && flags.includes("+") && value >= 0 ? `+${digits}` : digits;
+  if (digits === undefined) return undefined;
+  return flags.includes("+") && value >= 0 ? `+${digits}` : digits;
 }
 
 function floatDigits(verb: string, value: number, precision: number | undefined): string | undefined {
@@ -163,7 +166,8 @@ function padded({ flags, width, verb }: Spec, body: string, value: unknown): str
   const missing = (width ?? 0) - Array.from(body).length;
   if (missing <= 0) return body;
   if (flags.includes("-")) return body + " ".repeat(missing);
-  const zeros = flags.includes("0") && (typeof value === "number" || typeof value === "bigint") && verb !== "v";
+  const isNumber = typeof value === "number" || typeof value === "bigint";
+  const zeros = isNumber && flags.includes("0") && verb !== "v";
   if (!zeros) return " ".repeat(missing) + body;
   const sign = /^[+-]/.test(body) ? body.charAt(0) : "";
   return sign + "0".repeat(missing) + body.slice(sign.length);

@@ -37,8 +37,11 @@ export function toAddressRequest(network: string, endpoint: JsonObject): Address
   const ipam = fields.object("IPAMConfig");
   const ip = ipam?.text("IPv4Address") ?? "";
   const ip6 = ipam?.text("IPv6Address") ?? "";
-  if (ip !== "" && (!isAddress(ip) || ip.includes(":"))) throw invalid(`invalid IPv4 address: ${printable(ip)}`);
-  if (ip6 !== "" && (!isAddress(ip6) || /[.%]/.test(ip6))) throw invalid(`invalid IPv6 address: ${printable(ip6)}`);
+  const isValidIp = isAddress(ip) && !ip.includes(":");
+  // It may have neither an IPv4 part nor a zone.
+  const isValidIp6 = isAddress(ip6) && !/[.%]/.test(ip6);
+  if (ip !== "" && !isValidIp) throw invalid(`invalid IPv4 address: ${printable(ip)}`);
+  if (ip6 !== "" && !isValidIp6) throw invalid(`invalid IPv6 address: ${printable(ip6)}`);
   return { network, ip, ip6 };
 }
 

@@ -1,5 +1,7 @@
 // Records what only the node that got a request knows: refusals, failures, reads of keys, and the requests that it
 // answers itself or passes to its engine. with-record.ts records the changes of the swarm.
+//
+// Each record belongs to a *ring*: a kind of records with its own limit, so that refusals cannot evict changes.
 
 import { isRecord, tryParseJson } from "../../base/index.ts";
 import { splitVersion } from "../../docker/index.ts";
@@ -60,7 +62,8 @@ export class Recorder {
   failed(asked: Asked, destination: Destination, { status, headers }: ApiResponse): void {
     const outcome = outcomeOf(status, headers["Skep-Error"]);
     const { action } = destination.route;
-    if (outcome.result !== "refused" && (actions[action] === undefined || action === "reveal")) return;
+    const isChange = actions[action] !== undefined && action !== "reveal";
+    if (outcome.result !== "refused" && !isChange) return;
     const ring = outcome.result === "refused" ? "refusal" : "failure";
     void this.#record({ ring, ...describe(asked, destination), ...outcome });
   }
@@ -73,13 +76,16 @@ export class Recorder {
 
   async #around({ request, rights, id, query }: Call, route: Route, handle: () => Promise<HandlerResult>) {
     const isEngines = route.where === "here" && route.delegates;
-    const ring = route.object === "join tokens" ? "tokens" : isEngines ? "engine" : "change";
+    const usualRing = isEngines ? "engine" : "change";
+    const ring = route.object === "join tokens" ? "tokens" : usualRing;
     const record = (result: Outcome["result"]) =>
       this.#record({ ring, rights, ...describe(request, { route, id }), result });
     // A manager that has left cannot reach the trail any more.
     if (route.action === "leave" && query.looseFlag("force")) await record("unknown");
     const answer = await handle();
-    if (!("passToEngine" in answer) && answer.status < 400 && answer.logFields?.length !== 0) await record("ok");
+    if ("passToEngine" in answer || answer.status >= 400) return answer;
+    // An empty list means that the leader has recorded the change, or that there was none.
+    if (answer.logFields?.length !== 0) await record("ok");
     return answer;
   }
 

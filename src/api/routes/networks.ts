@@ -109,9 +109,10 @@ async function inspectAtLeader(call: Call, id: string, isVerbose: boolean): Prom
   const bridge = await findBridge(call, network.Id, label).catch(() => undefined);
   // The node's own endpoint ends a moment after its last container. Compose would keep a network that lists it.
   const isUsed = network.Ingress || Object.keys(bridge?.Containers ?? {}).length > 0;
-  const all = (bridge || network.Containers) && { ...bridge?.Containers, ...(isUsed && network.Containers) };
+  const hasList = Boolean(bridge || network.Containers);
+  const all = hasList ? { ...bridge?.Containers, ...(isUsed && network.Containers) } : null;
   return {
-    ...jsonText(toJson({ ...network, Containers: all ?? null })),
+    ...jsonText(toJson({ ...network, Containers: all })),
     headers: answer.headers,
   };
 }
@@ -119,7 +120,8 @@ async function inspectAtLeader(call: Call, id: string, isVerbose: boolean): Prom
 async function create(call: Call): Promise<HandlerResult> {
   const { name, driver, scope, spec, configOnly } = decodeNetwork(readBody(call.request, "CreateRequest"));
   const isOverlay = driver === "overlay";
-  if (configOnly || (!isOverlay && scope !== "swarm" && !spec.ingress)) {
+  const isSwarmScoped = isOverlay || scope === "swarm" || spec.ingress;
+  if (configOnly || !isSwarmScoped) {
     // The engine does not know all networks of the swarm.
     if (swarmNetwork(call, name)?.name === name) throw nameConflictError(name);
     if (!hasPermission(call.rights, "admin"))
@@ -137,9 +139,8 @@ async function create(call: Call): Promise<HandlerResult> {
   if (!isManager(call)) throw new SwarmError("PermissionDenied", notInSwarm);
   await refuseLegacyPlugin(call, driver);
   const taken = await engineNetwork(call, name).catch(() => undefined);
-  if (taken && "found" in taken && taken.found.Name === name && swarmIdOf(taken.found) === undefined) {
-    throw nameConflictError(name);
-  }
+  const namesake = taken && "found" in taken ? taken.found : undefined;
+  if (namesake?.Name === name && swarmIdOf(namesake) === undefined) throw nameConflictError(name);
   return requestLeader(call, swarmNetworks.create);
 }
 
@@ -168,7 +169,7 @@ async function findOwner(call: Call): Promise<Owner> {
   const engineResult = await engineNetwork(call, input).catch(() => undefined);
   const found = engineResult && "found" in engineResult ? engineResult.found : undefined;
   const swarmId = found && swarmIdOf(found);
-  if (found && !swarmIdOf(found) && found.Name === known?.name) throw ambiguous(call);
+  if (found && !swarmId && found.Name === known?.name) throw ambiguous(call);
   if (known) return { id: known.id };
   if (found) return swarmId ? { id: swarmId, bridge: found } : { id: undefined };
   const isUnknown = engineResult !== undefined && "refusal" in engineResult && engineResult.refusal.status === 404;
@@ -195,7 +196,8 @@ async function prune(call: Call): Promise<HandlerResult> {
     "label!" in filters || !isInSwarm(call) ? query : queryWith(query, { ...filters, "label!": [overlayLabel] });
   const engines = await pruneEngine(call, others);
   if ("refusal" in engines && names.length === 0) return engines.refusal;
-  const all = [...names, ...(("found" in engines && engines.found.NetworksDeleted) || [])];
+  const local = "found" in engines ? engines.found.NetworksDeleted : undefined;
+  const all = [...names, ...(local ?? [])];
   return jsonText(toJson({ NetworksDeleted: all.length > 0 ? all : null }));
 }
 

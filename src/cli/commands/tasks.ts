@@ -56,10 +56,11 @@ function indented(name: string, before: string | undefined): string {
 }
 
 function compareCreated(a: Task, b: Task): number {
-  return (
-    parseTimeMs(a.CreatedAt) - parseTimeMs(b.CreatedAt) ||
-    (a.CreatedAt < b.CreatedAt ? -1 : a.CreatedAt > b.CreatedAt ? 1 : 0)
-  );
+  const byTime = parseTimeMs(a.CreatedAt) - parseTimeMs(b.CreatedAt);
+  if (byTime) return byTime;
+  // The texts also have nanoseconds.
+  if (a.CreatedAt === b.CreatedAt) return 0;
+  return a.CreatedAt < b.CreatedAt ? -1 : 1;
 }
 
 interface Names {
@@ -140,7 +141,8 @@ function stateText({ Status }: Task, nowMs: number): string {
 function errorText(task: Task, truncates: boolean): string {
   const { Status, Wait } = task;
   const hasHint = isDraining(task) || isBackupMessage(Status.Message);
-  const why = escapeControls(Status.Err || Wait?.Reason || (hasHint && Status.Message) || "");
+  const hint = hasHint ? Status.Message : undefined;
+  const why = escapeControls(Status.Err || Wait?.Reason || hint || "");
   if (why === "") return "";
   return `"${truncates ? ellipsis(why, errorCharactersMax) : why}"`;
 }

@@ -197,11 +197,10 @@ export function headline({
     ...(restarted === 0 ? [] : [`${restarted} restarted`]),
   ];
   if (Verdict?.State === "stalled") return `${Name}: ${parts.join(", ")}. It is stalled.`;
-  const isHealthy =
-    waiting + failing === 0 &&
-    Problems.every(({ Object: { Type } }) => Type !== "service") &&
-    Notes.every(({ Kind }) => Kind === "action") &&
-    (Job !== undefined || Running >= Desired);
+  const hasProblem = Problems.some(({ Object: { Type } }) => Type === "service");
+  const hasOpenNote = Notes.some(({ Kind }) => Kind !== "action");
+  const lacksTasks = Job === undefined && Running < Desired;
+  const isHealthy = waiting + failing === 0 && !hasProblem && !hasOpenNote && !lacksTasks;
   return `${Name}: ${parts.join(", ")}.${isHealthy ? " Nothing is waiting." : ""}`;
 }
 
@@ -257,22 +256,23 @@ export function waitLines(wait: ExplainedWait, nowMs: number, paint: Paint): rea
 /** `web.1 failed 3 times, last on h2 at TIME: ERROR, exit code 1. It will be restarted at TIME. 2 attempts left.` */
 export function failureLine(
   failure: ExplainedFailure,
-  { Name, Job }: Pick<Explanation, "Name" | "Job">,
+  service: Pick<Explanation, "Name" | "Job">,
   nowMs: number,
 ): string {
   const { Task, Node, State, Error, ExitCode, At, Ended, NextAt, AttemptsLeft, GivenUp } = failure;
   const code = ExitCode === undefined || Error.includes(String(ExitCode)) ? "" : `, exit code ${ExitCode}`;
   const where = Ended === 1 ? `on ${Node}` : `${Ended} times, last on ${Node}`;
-  const givenUp = Job?.Schedule
-    ? `It will not be retried in this run. Use 'skep job run ${Name}' to start a new run.`
-    : Job?.Outdated
-      ? "It belongs to a release that the stack does not run: deploy again to retry it."
-      : `Its restart policy allows no more restarts: 'skep service update --force ${Name}' starts it again.`;
   const restart = NextAt === undefined ? "It was restarted." : `It will be restarted at ${timeText(NextAt, nowMs)}.`;
-  const next = GivenUp ? givenUp : restart;
+  const next = GivenUp ? givenUpText(service) : restart;
   const words = State === "rejected" ? "was rejected" : State;
   const left = AttemptsLeft === undefined || GivenUp ? "" : ` ${plural(AttemptsLeft, "attempt")} left.`;
   return `${Task} ${words} ${where} at ${timeText(At, nowMs)}: ${Error}${code}. ${next}${left}`;
+}
+
+function givenUpText({ Name, Job }: Pick<Explanation, "Name" | "Job">): string {
+  if (Job?.Schedule) return `It will not be retried in this run. Use 'skep job run ${Name}' to start a new run.`;
+  if (Job?.Outdated) return "It belongs to a release that the stack does not run: deploy again to retry it.";
+  return `Its restart policy allows no more restarts: 'skep service update --force ${Name}' starts it again.`;
 }
 
 export function shortageLine({ Reason, Nodes, NodeCount }: LackingNodes): string {

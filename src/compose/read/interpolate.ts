@@ -22,21 +22,24 @@ export function interpolate(text: string, place: Place, variables: Variables, de
   let result = "";
   let from = 0;
   for (let match = start.exec(text); match !== null; match = start.exec(text)) {
-    let expression = match[1] ?? "";
-    if (expression === "{") {
+    // What follows the dollar sign: another one, a brace, or a name.
+    const head = match[1] ?? "";
+    let expression = head;
+    if (head === "{") {
       const end = closingBrace(text, start.lastIndex, variables) ?? refuse(place, invalid);
       expression = text.slice(start.lastIndex, end);
       start.lastIndex = end + 1;
     }
     // The Docker CLI expands nothing within a default. So real files have password hashes as defaults, such as
     // `$2y$05$abc`.
-    const isText = depth > 0 && /^\w/.test(match[1] ?? "") && variables.lookup(expression) === undefined;
+    const isText = depth > 0 && /^\w/.test(head) && variables.lookup(expression) === undefined;
     if (isText)
       variables.warnings.add(
         place,
         "a $NAME in the default value is not set, so it is kept as literal text. Write $$ for a dollar sign",
       );
-    const value = isText ? match[0] : match[1] === "$" ? "$" : evaluate(expression, place, variables, depth);
+    const expand = () => (head === "$" ? "$" : evaluate(expression, place, variables, depth));
+    const value = isText ? match[0] : expand();
     variables.budget.spend(place, value.length);
     result += text.slice(from, match.index) + value;
     from = start.lastIndex;
@@ -57,7 +60,9 @@ function evaluate(expression: string, place: Place, variables: Variables, depth:
   const [, name, colon, operator, rest = ""] = /^([A-Za-z_]\w*)(?:(:?)([-+?])(.*))?$/s.exec(expression) ?? [];
   if (name === undefined) refuse(place, invalid);
   const value = variables.lookup(name);
-  const isSet = value !== undefined && (value !== "" || colon !== ":");
+  // With a colon, as in `${NAME:-default}`, an empty value counts as unset.
+  const countsAsUnset = colon === ":" && value === "";
+  const isSet = value !== undefined && !countsAsUnset;
   const operand = (): string =>
     variables.quirks?.has("plainDefault") ? rest : interpolate(rest, place, variables, depth + 1);
   if (operator === "+") return isSet ? operand() : "";

@@ -36,12 +36,13 @@ export async function checkName(acme: Acme, facts: CheckFacts, signal: AbortSign
   if (fault === undefined) return undefined;
   // The host's resolver may remember a wrong or missing record for hours. A CA asks the zone's own servers.
   const fresh = await acme.resolveAtSource(facts.name, signal);
-  return fresh?.length && String(fresh) !== String(cached) ? faultAt(fresh) : fault;
+  if (!fresh?.length || String(fresh) === String(cached)) return fault;
+  return faultAt(fresh);
 }
 
 /**
  * Evaluates what the leader has seen. A missing response proves nothing, because many routers lack hairpin NAT.
- * Neither is a redirect, which the CA follows.
+ * Neither does a redirect, which the CA follows.
  */
 function faultIn(sightings: readonly Sighting[], { name, nodeAddresses }: CheckFacts): Fault | undefined {
   const foreign = addressesWith(sightings, "other");
@@ -64,9 +65,8 @@ export async function withCause(acme: Acme, fault: Fault, facts: CheckFacts, sig
   // A CA prefers IPv6, which the leader may lack. Let's Encrypt names the address that it has tried.
   const isIpv4Tried = sightings.some(({ address }) => !isIpv6(address) && fault.message.includes(address));
   const stale = sightings.flatMap(({ address, server }) => (isIpv6(address) && server !== "swarm" ? address : []));
-  return stale.length === 0 || isIpv4Tried
-    ? fault
-    : { ...fault, fault: "dns", advice: recordAdvice(facts.name, stale) };
+  if (stale.length === 0 || isIpv4Tried) return fault;
+  return { ...fault, fault: "dns", advice: recordAdvice(facts.name, stale) };
 }
 
 /**
@@ -76,9 +76,9 @@ export async function withCause(acme: Acme, fault: Fault, facts: CheckFacts, sig
 function deadRecords(sightings: readonly Sighting[], { message }: Fault, { downNodes }: CheckFacts): readonly string[] {
   if (addressesWith(sightings, "swarm").every(isIpv6)) return [];
   const named: readonly string[] = message.match(/\d+(\.\d+){3}/g) ?? [];
-  return addressesWith(sightings, "silent").filter(
-    (address) => !isIpv6(address) && (downNodes.has(address) || named.includes(address)),
-  );
+  return addressesWith(sightings, "silent")
+    .filter((address) => !isIpv6(address))
+    .filter((address) => downNodes.has(address) || named.includes(address));
 }
 
 function deadRecordAdvice({ name, downNodes }: CheckFacts, addresses: readonly string[]): string {
@@ -123,7 +123,8 @@ function isIpv6(address: string): boolean {
 export function directoryFault(name: string, directory: string): Fault | undefined {
   if (directory === "")
     return seen("unreachable", "SKEP_ACME_DIRECTORY is empty on the leader, and the swarm has no --acme-directory");
-  if (directory !== letsEncryptDirectory || (name.includes(".") && !reservedName.test(name))) return undefined;
+  const isPublicName = name.includes(".") && !reservedName.test(name);
+  if (directory !== letsEncryptDirectory || isPublicName) return undefined;
   return seen(
     "refused",
     `Let's Encrypt issues certificates only for public DNS names, and ${name} is reserved or private`,

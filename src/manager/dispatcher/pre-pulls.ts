@@ -14,10 +14,7 @@ import {
 } from "../../model/index.ts";
 import { specOf, successorToPullFor, taskSpecOf, type View } from "../../store/index.ts";
 
-/**
- * Images that a node pre-pulls for updates.
- * The most images that a node is asked for at a time. Tasks pull the others themselves.
- */
+/** The most images that a node is asked to pull in advance. Tasks pull the others themselves. */
 const prePullsMax = 50;
 
 /** The new images of the node's services. A node gets no login of a service that it does not run. */
@@ -25,6 +22,7 @@ export function prePullsFor(view: View, nodeId: string): readonly PrePull[] {
   const node = view.table("node").get(nodeId);
   if (node === undefined) return [];
   const pulls = new Map<string, PrePull>();
+  // A stop-first update waits for these pulls before it stops the old task.
   const awaited: PrePull[] = [];
   for (const task of view.table("task").by("node", nodeId)) {
     const successor = successorToPullFor(view, task);
@@ -45,7 +43,8 @@ export function prePullsFor(view: View, nodeId: string): readonly PrePull[] {
 
 /** The revision that the service's update rolls out; undefined if none is under way. */
 export function revisionToPull(service: Service | undefined): number | undefined {
-  return service !== undefined && (isUpdating(service) || service.updateStatus?.canary) ? service.revision : undefined;
+  if (service === undefined) return undefined;
+  return isUpdating(service) || service.updateStatus?.canary ? service.revision : undefined;
 }
 
 function prePullOf(view: View, serviceId: string, { task, annotations }: ServiceSpec): PrePull {

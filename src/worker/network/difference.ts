@@ -1,4 +1,6 @@
-// Compares two tables and returns the changes that turn the first into the second.
+// Returns the changes that turn the kernel's present network state, `have`, into the desired one, `want`. The
+// *balancer* is the network namespace that spreads connections over tasks, and the *uplink* connects it to the host. A
+// network's *port* is the VXLAN device on its bridge.
 
 import { deepEqual, isInnerAddress } from "../../model/index.ts";
 import { balancerChanges } from "./balancer/difference.ts";
@@ -42,9 +44,8 @@ function sysctlChanges({ wrongSysctls = [] }: Tables, want: Tables): readonly Ch
 }
 
 function isSameIsolation(a: IngressIsolation | undefined, b: IngressIsolation | undefined): boolean {
-  return a && b
-    ? a.subnet === b.subnet && isSameSet(a.balancers, b.balancers) && deepEqual(a.redirect, b.redirect)
-    : a === b;
+  if (!a || !b) return a === b;
+  return a.subnet === b.subnet && isSameSet(a.balancers, b.balancers) && deepEqual(a.redirect, b.redirect);
 }
 
 function firewallChanges(have: FirewallRules | undefined, want: FirewallRules | undefined): readonly Change[] {
@@ -88,13 +89,10 @@ function endpointChanges(
   { remote: want, port: { isEncrypted } }: NetworkTable,
 ): readonly Change[] {
   if (have === want) return [];
-  const set = (ip: string, host: string): Change => ({
-    kind: "set endpoint",
-    vni,
-    ip,
-    host,
-    ...((isEncrypted || isInnerAddress(host)) && { isEncrypted: true }),
-  });
+  const set = (ip: string, host: string): Change => {
+    const usesTunnel = isEncrypted || isInnerAddress(host);
+    return { kind: "set endpoint", vni, ip, host, ...(usesTunnel && { isEncrypted: true }) };
+  };
   const changes: Change[] = [];
   for (const [ip, host] of have) {
     if (want.has(ip)) continue;

@@ -52,15 +52,15 @@ export function backendsOf(
   facts: ServerFacts,
   retriesAddress: string,
 ): readonly Backend[] {
-  // Such tasks have self-signed certificates, so there is nothing to verify.
-  const protocol = route.isH2c ? " proto h2" : route.speaksTls ? " ssl verify none sni var(txn.host)" : "";
+  const protocol = protocolOptions(route);
   const server = (name: string, port: number | "+0", options: string): string =>
     `server ${name} ${facts.balancer}:${port} source ${facts.source}${protocol} ${options}`;
   const pool = (port: number): string => server("reused", port, poolOptions(facts.version, h2cTimes));
   // HTTP/2 announces the end of a connection, so no request is lost on a reused one.
   const sharesStreams = route.isH2c && reusesConnections(facts);
   const common = (port: number): readonly string[] => [
-    ...(route.isH2c ? grpcLines(facts) : rules?.compresses ? markingLines(facts.version) : []),
+    ...(route.isH2c ? grpcLines(facts) : []),
+    ...(!route.isH2c && rules?.compresses ? markingLines(facts.version) : []),
     ...(rules?.isStopped ? [heldPageLine] : []),
     ...(rules?.isSticky ? [...stickyLines(route.serviceId, port), server("chosen", "+0", `weight 0 ${once}`)] : []),
     ...(route.speaksTls ? [`timeout connect ${handshakeMs}ms`] : []),
@@ -81,6 +81,13 @@ export function backendsOf(
   return [measured(stable, route), measured([canaryBackend(route) ?? "", ofCanary], route)];
 }
 
+function protocolOptions({ isH2c, speaksTls }: ProxyRoute): string {
+  if (isH2c) return " proto h2";
+  // Such tasks have self-signed certificates, so there is nothing to verify.
+  return speaksTls ? " ssl verify none sni var(txn.host)" : "";
+}
+
+/** Adds the lines that count the backend's errors and time its responses. */
 function measured([name, lines]: Backend, { isH2c }: ProxyRoute): Backend {
   return [name, [...(isH2c ? grpcErrorLines(name) : []), ...lines, ...timingLines(name)]];
 }

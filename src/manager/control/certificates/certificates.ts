@@ -30,13 +30,16 @@ export class Certificates {
       const { failure } = certificateStateOf(tx, { name }, nowMs);
       const id = orderedNameOf(tx, name);
       const row = tx.table("certificate").get(id) ?? SiteCertificate.fromPartial({ id });
-      if (failure?.fault === "rate-limit" && !force && (failure.nextAttemptMs ?? 0) > nowMs) {
-        const until = new Date(failure.nextAttemptMs ?? 0).toISOString();
+      const limitedUntilMs = failure?.fault === "rate-limit" ? (failure.nextAttemptMs ?? 0) : 0;
+      if (limitedUntilMs > nowMs && !force) {
+        const until = new Date(limitedUntilMs).toISOString();
         throw refusal(
           `the certificate authority is rate limiting orders for ${name}, so Skep waits until ${until}: --force orders now`,
         );
       }
-      if (row.issued && !row.failure && !row.order && !renew && millis(row.issued.renewAt) > nowMs)
+      const isFresh = row.issued !== undefined && millis(row.issued.renewAt) > nowMs;
+      const isIdle = !row.failure && !row.order;
+      if (isFresh && isIdle && !renew)
         throw refusal(`the certificate of ${name} is not due for renewal: --renew replaces it now`);
       const issued = row.issued && renew ? { ...row.issued, renewAt: wallTime(0) } : row.issued;
       tx.put("certificate", { ...row, issued, failure: undefined, skipsCheck: row.skipsCheck || force });

@@ -23,15 +23,16 @@ export function takenPortErrors(view: View, spec: ServiceSpec): readonly string[
     const taken = new Set(
       [...view.table("task").by("service", service.id)].filter(isWanted).map(({ nodeId }) => nodeId),
     );
-    return nodes.length > 0 && nodes.every(({ id }) => taken.has(id))
-      ? `listen on port ${port} of the host network, which ${service.name} uses on every eligible node: give it another port or network`
-      : [];
+    const isTakenEverywhere = nodes.length > 0 && nodes.every(({ id }) => taken.has(id));
+    if (!isTakenEverywhere) return [];
+    return `listen on port ${port} of the host network, which ${service.name} uses on every eligible node: give it another port or network`;
   });
 }
 
 /** Refuses the host's network itself, unless the service has it already. The text follows "the preview cannot". */
 export function hostNetworkErrors(view: View, spec: ServiceSpec, before: ServiceSpec | undefined): readonly string[] {
-  if (!isOnHost(view, spec) || (before && isOnHost(view, before))) return [];
+  const hadIt = before !== undefined && isOnHost(view, before);
+  if (hadIt || !isOnHost(view, spec)) return [];
   if (previewHostNetwork.of(spec) === "true") return [];
   return [
     `use the host's network, where it could take a port of production: give ${spec.annotations?.name} another network, or set the label ${previewHostNetwork.name}=true`,

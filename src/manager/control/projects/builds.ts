@@ -52,8 +52,8 @@ export function lastBuildsOf({ removedServices }: Project, running: Builds): Bui
 /** The chosen build of the service's tag, unless the service got its own build later. */
 export function nextBuildOf({ builds }: Project, name: string, last: ImageBuild): ImageBuild {
   const chosen = builds.find(({ build }) => build?.tag === last.tag);
-  const isDue = chosen?.replaces.includes(last.image) && !chosen.declinedBy.includes(name);
-  return (isDue && chosen?.build) || last;
+  if (!chosen?.build || chosen.declinedBy.includes(name)) return last;
+  return chosen.replaces.includes(last.image) ? chosen.build : last;
 }
 
 /** Makes these builds replace whatever the services with their tags have now. */
@@ -88,11 +88,12 @@ export function withRunning(project: Project, running: Builds): Project {
 
 /** A user has given the service this build, so an earlier `pull` or `build` must not replace it. */
 export function withDeclined(project: Project, name: string, { tag, image }: ImageBuild): Project {
-  const builds = project.builds.map((each) =>
-    each.build?.tag === tag && each.build.image !== image && each.replaces.includes(image)
-      ? { ...each, declinedBy: [...new Set([...each.declinedBy, name])].slice(-releasedServicesMax) }
-      : each,
-  );
+  const wouldReplace = ({ build, replaces }: ChosenBuild): boolean =>
+    build?.tag === tag && build.image !== image && replaces.includes(image);
+  const builds = project.builds.map((each) => {
+    if (!wouldReplace(each)) return each;
+    return { ...each, declinedBy: [...new Set([...each.declinedBy, name])].slice(-releasedServicesMax) };
+  });
   return { ...project, builds };
 }
 
@@ -101,8 +102,9 @@ export function withoutBuilds(project: Project, { services, isLocal }: Forgotten
   const isOfKind = (build: ImageBuild | undefined): boolean => !isLocal || isStoredImage(build?.image ?? "");
   const named = [...lastBuildsOf(project, running)].filter(([name]) => services?.includes(name) ?? true);
   const names = named.flatMap(([name, build]) => (isOfKind(build) ? name : []));
-  const isForgotten = ({ build }: ChosenBuild): boolean =>
-    isOfKind(build) && (!services || named.some(([, { tag }]) => tag === build?.tag));
+  const isNamed = (build: ImageBuild | undefined): boolean =>
+    !services || named.some(([, { tag }]) => tag === build?.tag);
+  const isForgotten = ({ build }: ChosenBuild): boolean => isOfKind(build) && isNamed(build);
   const removed = new Map(project.removedServices.map((each) => [each.name, each]));
   for (const name of names)
     removed.set(name, { name, addresses: removed.get(name)?.addresses ?? [], isDown: true, build: undefined });

@@ -35,8 +35,11 @@ import {
 import { updateProject } from "./record.ts";
 
 export interface ProjectChange {
+  /** The builds that `pull` or `build` has chosen for the next `up`. */
   readonly chosen: readonly ImageBuild[];
+  /** The paths whose untracked files the user has agreed to send. */
   readonly sent: readonly string[];
+  /** The unsent files and unsupported keys that the user has accepted. */
   readonly accepted: readonly string[];
   /** The services are about to be removed, and the project is to be remembered. */
   readonly keeps: boolean;
@@ -56,8 +59,9 @@ export class Projects {
     await this.#modules.writes.once(requestId, (tx) => {
       const stack = new Stack(tx, name);
       const { chosen, sent, accepted, keeps, forgotten } = change;
-      if (chosen.length + sent.length + accepted.length > 0 || (keeps && stack.allServices.size > 0))
-        requireConfig(tx, name, configId);
+      const hasNewEntries = chosen.length + sent.length + accepted.length > 0;
+      const goesDown = keeps && stack.allServices.size > 0;
+      if (hasNewEntries || goesDown) requireConfig(tx, name, configId);
       const running = runningBuildsOf(stack);
       const mounted = stepsFirst(stack).flatMap(mountedBuildsOf);
       const used = new Map([...mounted, ...running]);
@@ -68,7 +72,7 @@ export class Projects {
           ...(forgotten ? withoutBuilds(built, forgotten, running) : built),
           sent: [...new Set([...stored.sent, ...sent])].slice(-projectEntriesMax),
           accepted: [...new Set([...stored.accepted, ...accepted])].slice(-projectEntriesMax),
-          hadDefaults: keeps && stack.allServices.size > 0 ? hasDefaults : stored.hadDefaults,
+          hadDefaults: goesDown ? hasDefaults : stored.hadDefaults,
         };
       });
       return "";
@@ -79,12 +83,13 @@ export class Projects {
 
 function fullListWarnings({ id, builds, sent, accepted }: Project, change: ProjectChange): readonly string[] {
   const isFull = (list: readonly unknown[], hasGrown: boolean) => hasGrown && list.length >= projectEntriesMax;
+  const losesImages = isFull(builds, change.chosen.length > 0 || change.keeps);
+  const losesAnswers = isFull(sent, change.sent.length > 0) || isFull(accepted, change.accepted.length > 0);
   const losses = [
-    isFull(builds, change.chosen.length > 0 || change.keeps) && "images, so a service can get another build of its tag",
-    (isFull(sent, change.sent.length > 0) || isFull(accepted, change.accepted.length > 0)) &&
-      "answers, so a later deploy can need its flags again",
+    ...(losesImages ? ["images, so a service can get another build of its tag"] : []),
+    ...(losesAnswers ? ["answers, so a later deploy can need its flags again"] : []),
   ];
-  return losses.flatMap((loss) => (loss ? `project ${id} remembers only its last ${projectEntriesMax} ${loss}` : []));
+  return losses.map((loss) => `project ${id} remembers only its last ${projectEntriesMax} ${loss}`);
 }
 
 /** Whether a new service of the stack gets Compose's defaults. They survive `down`. */
@@ -118,7 +123,8 @@ export function formerProjectsOf(view: View, name: string, directoryId: string, 
     );
   return [...view.table("project").all()].filter(({ id, declared }) => {
     const source = declared?.source;
-    return id !== name && directoryId !== "" && source?.directoryId === directoryId && hasData(id, source.directory);
+    if (id === name || directoryId === "") return false;
+    return source?.directoryId === directoryId && hasData(id, source.directory);
   });
 }
 

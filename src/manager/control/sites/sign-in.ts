@@ -14,7 +14,7 @@ import type { ServiceSpec } from "../../../gen/skep/v1/specs.ts";
 import { httpAuth, pathCovers, protects, routeKey, routesOf } from "../../../model/index.ts";
 import { previewOf, type RoutesOfName, signInRouteOf, siteNamed, specOf, type View } from "../../../store/index.ts";
 
-/** Returns the rows whose record changes when the service gets this spec. The view has its guards, but not the spec. */
+/** The rows whose record changes when the service gets this spec. The view has its access rules, but not the spec. */
 export function signInRecords(view: View, serviceId: string, spec: ServiceSpec) {
   const rows = view.table("protection");
   const concerned = [...rows.all()].filter(({ auth, signIn }) => protects(auth) || signIn);
@@ -23,9 +23,14 @@ export function signInRecords(view: View, serviceId: string, spec: ServiceSpec) 
   const own = new Set(routesOf(spec).map(routeKey));
   return concerned.flatMap((row): { id: string; signIn: SignInRoute | undefined }[] => {
     const isOwn = own.has(row.id);
-    if (!protects(row.auth)) return isOwn && httpAuth.of(spec) === undefined ? [{ id: row.id, signIn: undefined }] : [];
+    if (!protects(row.auth)) {
+      const isObsolete = isOwn && httpAuth.of(spec) === undefined;
+      return isObsolete ? [{ id: row.id, signIn: undefined }] : [];
+    }
     const present = signInRouteOf(rows, row.auth.value, routesOfName);
-    return "reason" in present || !accepts(view, row, present, isOwn) ? [] : [{ id: row.id, signIn: present }];
+    // No route can serve the address now.
+    if ("reason" in present) return [];
+    return accepts(view, row, present, isOwn) ? [{ id: row.id, signIn: present }] : [];
   });
 }
 
@@ -34,7 +39,9 @@ function accepts(view: View, { signIn, stack }: Protection, present: SignInRoute
   const recorded = signIn?.address === present.address ? signIn : undefined;
   if (recorded && !pathCovers(recorded.path, present.path)) return false;
   if (present.stack === (recorded?.stack ?? stack)) return true;
-  return isOwn && (present.stack === stack || previewOf(view, present.stack) === undefined);
+  if (!isOwn) return false;
+  // Another stack's preview never decides who may enter.
+  return present.stack === stack || previewOf(view, present.stack) === undefined;
 }
 
 /** Refuses a new sign-in address at which nothing may answer. Within a deploy, the sign-in service may still follow. */

@@ -58,8 +58,10 @@ function failureOf(view: View, service: Service, tasks: readonly Task[], nowMs: 
   const last = ended.at(-1);
   if (last === undefined) return undefined;
   const next = tasks.find((task) => isActive(task) && !isTerminal(stateOf(task)));
-  if (next === undefined ? !isNewest(last, tasks, nowMs) : hasRecovered(next, last, nowMs)) return undefined;
-  if (next === undefined && hasLostSlot(view, service, last)) return undefined;
+  const isPast = next
+    ? hasRecovered(next, last, nowMs)
+    : !isNewest(last, tasks, nowMs) || hasLostSlot(view, service, last);
+  if (isPast) return undefined;
   if (tasks.some((task) => hasOutlived(task, last, nowMs))) return undefined;
   // A task that ended while it was delayed is replaced when its own delay is over.
   const pending =
@@ -68,6 +70,7 @@ function failureOf(view: View, service: Service, tasks: readonly Task[], nowMs: 
   const attemptsLeft = pending && attemptsLeftOf(view, pending);
   const count = Math.max(ended.length, (last.earlierFailures ?? 0) + 1);
   const exitCode = last.status?.container?.exitCode ?? 0;
+  const wasSingleFailure = count === 1 && next !== undefined && replacementStarted(next, last, tasks, nowMs);
   return {
     Task: slotName(view, service.name, last),
     TaskID: last.id,
@@ -80,7 +83,7 @@ function failureOf(view: View, service: Service, tasks: readonly Task[], nowMs: 
     ...(notBeforeMs > nowMs ? { NextAt: timeText(notBeforeMs) } : {}),
     ...(attemptsLeft === undefined ? {} : { AttemptsLeft: attemptsLeft }),
     GivenUp: pending === undefined,
-    ...(count === 1 && next && replacementStarted(next, last, tasks, nowMs) && { Recovered: true }),
+    ...(wasSingleFailure && { Recovered: true }),
   };
 }
 
@@ -95,8 +98,9 @@ export function recreateCommand(spec: ServiceSpec, failures: readonly ExplainedF
 /** Whether a global service no longer belongs on the task's node, so that no task is meant to follow. */
 function hasLostSlot(view: View, service: Service, last: Task): boolean {
   const spec = specOf(view, service);
+  if (!isGlobal(spec)) return false;
   // A job's attempt that ran and failed stays a failure of that run.
-  if (!isGlobal(spec) || (isJob(spec) && stateOf(last) === TaskState.FAILED)) return false;
+  if (isJob(spec) && stateOf(last) === TaskState.FAILED) return false;
   const node = view.table("node").get(last.nodeId);
   return node === undefined || isDraining(node) || !satisfiesAll(node, placementConstraints(spec));
 }

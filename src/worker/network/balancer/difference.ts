@@ -1,4 +1,5 @@
-// Compares two tables of a balancer and returns the changes that turn the first into the second.
+// Returns the changes that turn the present state of a node's load balancer, `have`, into the desired one, `want`. A
+// *frontend* is a virtual IP or a published port, and its *backends* are the tasks that get its connections.
 
 import { clientSetNames } from "../client-address/rules.ts";
 import { isSameSet, without } from "../collections.ts";
@@ -26,18 +27,21 @@ export function changedFrontends(from: Frontends, to: Frontends): readonly strin
 
 /** The change of the rules. Unwanted rules need no change, because they go with the balancer's namespace. */
 function ruleChanges(from: BalancerRules | undefined, to: BalancerRules | undefined): readonly BalancerChange[] {
-  return !to || (from && isSameRules(from, to)) ? [] : [{ kind: "balance", from, to }];
+  if (!to) return [];
+  return from && isSameRules(from, to) ? [] : [{ kind: "balance", from, to }];
 }
 
 function isSameRules(a: BalancerRules, b: BalancerRules): boolean {
-  return (
-    isSameSet(a.lost, b.lost) &&
-    isSameSet(a.avoided ?? new Set(), b.avoided ?? new Set()) &&
-    sourceSetNames.every((name) => isSameSet(a[name] ?? new Set(), b[name] ?? new Set())) &&
-    isSameSet(a.gateways ?? new Set(), b.gateways ?? new Set()) &&
-    clientSetNames.every((name) => isSameSet(a.clients?.[name] ?? new Set(), b.clients?.[name] ?? new Set())) &&
-    changedFrontends(a.frontends, b.frontends).length === 0
-  );
+  const setsOf = (rules: BalancerRules) => [
+    rules.lost,
+    rules.avoided,
+    rules.gateways,
+    ...sourceSetNames.map((name) => rules[name]),
+    ...clientSetNames.map((name) => rules.clients?.[name]),
+  ];
+  const others = setsOf(b);
+  const hasSameSets = setsOf(a).every((set, at) => isSameSet(set ?? new Set(), others[at] ?? new Set()));
+  return hasSameSets && changedFrontends(a.frontends, b.frontends).length === 0;
 }
 
 function interfaceChanges(
