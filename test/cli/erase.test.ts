@@ -4,10 +4,14 @@ import { expect, test } from "vitest";
 import { SwarmError } from "../../src/base/index.ts";
 import { AccessRole, Credential } from "../../src/gen/skep/v1/access.ts";
 import { SiteCertificate } from "../../src/gen/skep/v1/certificates.ts";
+import { Image } from "../../src/gen/skep/v1/images.ts";
+import { Project } from "../../src/gen/skep/v1/projects.ts";
 import { StackLock } from "../../src/gen/skep/v1/releases.ts";
+import { publicProblems } from "../../src/manager/insight/index.ts";
 import { backupRecordOf, type Transaction, tableNames } from "../../src/store/index.ts";
 import { SimCluster, type SimClusterOptions } from "../simulator/cluster/index.ts";
 import { commandLineOf } from "./support/cluster.ts";
+import { SentFiles } from "./volumes/sent-files.ts";
 
 const fileOf = (name: string, { mounts = "", volumes = "", rest = "" } = {}) => `name: ${name}
 services:
@@ -106,6 +110,7 @@ test("it lists, asks, and takes nothing of stacks with similar names", async () 
       Its specs, secrets, images and project files in the swarm's own backups: for 39 days, if backups go on.
       Its volumes' empty repositories, and old versions in a versioned bucket: until you delete them.
       Its specs and secrets in each manager's encrypted Raft log and snapshots: until later changes replace them, which can take months in a quiet swarm.
+      Its layers from an interrupted push, or on a manager that was down: for up to a day.
       Its containers' variables in the free pages of each engine's own database: until the engine reuses them.
       Its names in the audit trail and the daemons' logs, and its last requests in the proxies' memory: until newer entries replace them.
       Checkouts and build caches, archives, registries, former backup targets, hosts that have left the swarm, and the disks' freed blocks: Skep cannot erase these.
@@ -234,8 +239,32 @@ test("a deploy in progress is named, and nothing is erased [coolify#7773]", asyn
   expect(cluster.running("shop_db")).toHaveLength(1);
 });
 
+test("the swarm's own backups lose the stack's images and specs within the days that the command names", async () => {
+  const { cluster, storage, ok, deploy, write } = await start({ imageFiles: new SentFiles(new Map()).imageFiles });
+  await deploy("shop");
+  const id = `skep.internal/shop/db@sha256:${"1".repeat(64)}`;
+  await write((tx) => {
+    tx.put("image", Image.fromPartial({ id, stack: "shop" }));
+    tx.put("project", Project.fromPartial({ id: "shop", builds: [{ build: { tag: "db", image: id } }] }));
+  });
+  await cluster.advance(5_000);
+  await ok("backup run");
+  const snapshots = (name: string) =>
+    [...storage.repositories].flatMap(([place, each]) => (place.endsWith(name) ? [...each.snapshots.keys()] : []));
+  const old = [...snapshots("images"), ...snapshots("state")];
+  const left = () => [snapshots("images"), snapshots("state")].map((all) => all.some((each) => old.includes(each)));
+  expect(await ok("stack erase -y shop")).toContain("for 39 days");
+  // The weekly prune follows the expiry.
+  for (let day = 1; day <= 39 - 7; day++) {
+    if (day === 29) expect(left()).toEqual([true, true]);
+    for (const { clock } of cluster.hosts) clock.wallOffsetMs += 86_400_000;
+    await cluster.advance(35_000);
+  }
+  expect(left()).toEqual([false, false]);
+});
+
 test("a failing target is an error, and a repeat finishes", async () => {
-  const { storage, skep, ok, deploy, traces } = await start();
+  const { cluster, storage, skep, ok, deploy, traces } = await start();
   await deploy("shop");
   await ok("backup run");
   storage.before = (method) => {
@@ -245,6 +274,12 @@ test("a failing target is an error, and a repeat finishes", async () => {
     exit: 1,
     err: expect.stringContaining("backups: the target is down"),
   });
+  const problems = publicProblems(cluster.leading?.control ?? expect.unreachable(), cluster.clock.now());
+  expect(problems.map(({ Kind }) => Kind)).toContain("stack-not-erased");
+  storage.before = (method) => {
+    if (method === "prune") throw new Error("EIO: i/o error");
+  };
+  expect((await skep("stack erase shop")).err).toContain("EIO");
   const pruned: string[] = [];
   storage.before = (method, { name }) => {
     if (method === "prune") pruned.push(name);

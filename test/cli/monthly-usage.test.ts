@@ -2,6 +2,7 @@
 
 import { expect, test } from "vitest";
 import type { UsageTotals } from "../../src/docker/index.ts";
+import { AccessRole } from "../../src/gen/skep/v1/access.ts";
 import { CountedDay, StackUsage } from "../../src/gen/skep/v1/usage.ts";
 import { firstDayOf, rowsOfMonth } from "../../src/manager/usage/months/days.ts";
 import { SimCluster, type SimClusterOptions } from "../simulator/cluster/index.ts";
@@ -101,6 +102,15 @@ test("a month has each stack's totals, also after `down -v`, until the stack is 
       },
     ]
   `);
+  const { control } = cluster.leading ?? expect.unreachable();
+  const rights = { role: AccessRole.VIEWER, stacks: ["shop"], grants: [] };
+  const request = { name: "client", rights, validMs: 1e9, publicKey: "client", serverNames: [] };
+  const { credential } = await cluster.do(control.credentials.create(control.requestId(), request));
+  const client = commandLineOf(cluster, {
+    caller: { kind: "remote", address: "10.0.0.9", name: "client", credentialId: credential.id },
+  });
+  expect((await client("service stats --month this --format {{.Stack}}")).out).toBe("shop\n");
+  expect((await client("service stats --month this shop_v2")).err).toContain("Stack shop_v2 has no usage");
   await ok("stack erase -y shop");
   expect((await rows("this")).map(({ Stack }) => Stack)).toEqual(["shop_v2"]);
   expect(await skep("service stats --month this shop")).toMatchObject({
@@ -166,6 +176,23 @@ test("two stacks that had a service of the same name get their own shares", asyn
     { Stack: "a", Requests: 10 },
     { Stack: "a_b", Requests: 200 },
   ]);
+});
+
+test("a volume and its task count once across a move", async () => {
+  const { cluster, ok, rows, fill } = await start({ hosts: 2 });
+  const file = fileOf("web", "w1").replace("node.hostname==w1", "node.role==worker");
+  await ok("node update --availability pause w2");
+  await ok("stack deploy --resolve-image=never shop", file);
+  const startMs = cluster.clock.now();
+  fill("shop_rows", 5_000);
+  await ok("node update --availability active w2");
+  await cluster.advance(minuteMs);
+  await ok("volume move shop_rows w2");
+  await cluster.advance(minuteMs);
+  const [{ VolumeBytes, CPUSeconds } = expect.unreachable()] = await rows("this");
+  const lostSeconds = (cluster.clock.now() - startMs) / 1000 - 2 * CPUSeconds;
+  expect(cluster.host("w1").engine.namedVolumes.describe([])).toHaveLength(1);
+  expect([VolumeBytes, lostSeconds]).toEqual([5_000, expect.toSatisfy((lost: number) => lost >= 0 && lost <= 40)]);
 });
 
 test("a volume that cannot be measured is named", async () => {

@@ -127,7 +127,7 @@ export function needsAllStacks(): SwarmError {
 
 /** A part that is `passed` takes only ids that its caller has found in the limited view. */
 function limitedParts(parts: Partial<LeaderParts>, sight: Sight, view: View): Partial<LeaderParts> {
-  const { volumes, backups, mover, logs, usage, pastUsage } = parts;
+  const { volumes, backups, mover, logs, usage, pastUsage, monthlyUsage } = parts;
   return allowing(parts, ["accessLogs", "nodePaths"], {
     ...(backups && { backups: allowing(backups, ["progressOf"]) }),
     ...(volumes && {
@@ -158,6 +158,9 @@ function limitedParts(parts: Partial<LeaderParts>, sight: Sight, view: View): Pa
     }),
     ...(usage && {
       usage: allowing(usage, ["history"], { current: (filter) => ownUsage(usage.current(filter), view) }),
+    }),
+    ...(monthlyUsage && {
+      monthlyUsage: { read: (query) => monthlyUsage.read({ ...query, isVisible: (stack) => sight.hasStack(stack) }) },
     }),
     ...(pastUsage && {
       pastUsage: allowing(pastUsage, ["gaps", "node", "service", "requests"], {

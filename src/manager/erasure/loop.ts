@@ -1,10 +1,10 @@
 // Plans and starts erasures for users, and repeats the attempts until each has ended.
 
-import { exponentialMs, truncate } from "../../base/index.ts";
+import { exponentialMs, InvariantError, messageOf, truncate } from "../../base/index.ts";
 import type { ErasurePlan } from "../../docker/index.ts";
 import { Erasure } from "../../gen/skep/v1/erasure.ts";
 import { deepEqual, parseCopyName } from "../../model/index.ts";
-import { LeaderLoop, type RowChange, requireWritable } from "../../store/index.ts";
+import { isLeadershipLost, LeaderLoop, type RowChange, requireWritable } from "../../store/index.ts";
 import { type RequestHooks, requireUnlocked, Writes } from "../control/index.ts";
 import { Attempt, type AttemptModules, askerOf, isDown, type Outcome } from "./attempt.ts";
 import { partsOf } from "./parts.ts";
@@ -72,12 +72,18 @@ export class Eraser extends LeaderLoop<AttemptModules & { readonly hooks: Reques
     const waitsMs = [...store.table("erasure").all()].flatMap(({ id }) => {
       const progress = this.#progress.getOrInsertComputed(id, () => ({ nextMs: 0, waits: 0 }));
       if (progress.nextMs > clock.monotonic()) return progress.nextMs - clock.monotonic();
-      this.#jobs.start(id, async (signal) =>
-        this.#note(id, progress, await new Attempt(id, this.modules, signal).run()),
-      );
+      this.#jobs.start(id, async (signal) => this.#note(id, progress, await this.#attempt(id, signal)));
       return [];
     });
     return waitsMs.length > 0 ? Math.min(...waitsMs) : undefined;
+  }
+
+  /** A failure of the leader's disk or of the target must not end the leadership, because the next leader would repeat it. */
+  #attempt(stack: string, signal: AbortSignal): Promise<Outcome> {
+    return new Attempt(stack, this.modules, signal).run().catch((error: unknown) => {
+      if (signal.aborted || isLeadershipLost(error) || error instanceof InvariantError) throw error;
+      return { errors: [messageOf(error)] };
+    });
   }
 
   async #note(stack: string, progress: Progress, { errors: all, isForTasks }: Outcome): Promise<void> {

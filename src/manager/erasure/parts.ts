@@ -43,7 +43,7 @@ export function partsOf(view: View, stack: string, known: Partial<StackParts> = 
   const { volumes = [], paths = [] } = project.declared ?? {};
   const data = [
     ...specs.flatMap(ownSourcesOf),
-    ...[...view.table("volume").all()].flatMap((row) => ((row.keptAt?.stack ?? row.stack) === stack ? row.id : [])),
+    ...[...view.table("volume").all()].flatMap((row) => (ownerOfRow(view, row.id) === stack ? row.id : [])),
     ...volumes.flatMap(({ name, isExternal }) => (isExternal ? [] : name)),
     ...[...paths, ...project.files.map(({ path }) => path), ...left.flatMap(({ targets }) => Object.keys(targets))],
     ...backups.map(({ id }) => id).filter(isBindDirectory),
@@ -60,7 +60,10 @@ export function partsOf(view: View, stack: string, known: Partial<StackParts> = 
       services.flatMap(({ name }) => (namesakes.has(name) ? [] : name)),
     ),
     data: allData,
-    foreignVolumes: union("foreignVolumes", []),
+    foreignVolumes: union(
+      "foreignVolumes",
+      allData.filter((id) => (ownerOfRow(view, id) || stack) !== stack),
+    ),
     images: union(
       "images",
       images.filter((image) => !isStoredImage(image)),
@@ -71,6 +74,11 @@ export function partsOf(view: View, stack: string, known: Partial<StackParts> = 
       ...allData.filter((id) => view.table("backup").get(id)),
     ]),
   });
+}
+
+function ownerOfRow(view: View, id: string): string | undefined {
+  const row = view.table("volume").get(id);
+  return row?.keptAt?.stack ?? row?.stack;
 }
 
 export function servicesOf(view: View, stack: string) {
@@ -88,6 +96,8 @@ export class SparedData {
     };
     spare(foreignVolumes, "another stack has created it");
     spare(projectOf(view, stack).externalVolumes, "it is external");
+    for (const { stack: owner, targets } of view.table("leftFolders").all())
+      if (owner && owner !== stack) spare(Object.keys(targets), `stack ${owner} has written it too`);
     for (const { id, declared, externalVolumes } of livingProjects(view)) {
       const { volumes = [], paths = [], writtenPaths = [] } = declared ?? {};
       const sources = [

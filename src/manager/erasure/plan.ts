@@ -95,6 +95,7 @@ function remainsOf(view: View): readonly string[] {
   return [
     ...(view.cluster?.backups ? inTarget : []),
     "Its specs and secrets in each manager's encrypted Raft log and snapshots: until later changes replace them, which can take months in a quiet swarm.",
+    "Its layers from an interrupted push, or on a manager that was down: for up to a day.",
     "Its containers' variables in the free pages of each engine's own database: until the engine reuses them.",
     "Its names in the audit trail and the daemons' logs, and its last requests in the proxies' memory: until newer entries replace them.",
     "Checkouts and build caches, archives, registries, former backup targets, hosts that have left the swarm, and the disks' freed blocks: Skep cannot erase these.",

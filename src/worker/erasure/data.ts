@@ -12,6 +12,7 @@ import {
   sparingSource,
   stackIn,
 } from "../../model/index.ts";
+import { taskLabel } from "../container/names.ts";
 import { resolveLinks } from "../volumes/copies.ts";
 import { pruneVolumes } from "../volumes/remove.ts";
 import { stagingBaseOf } from "../volumes/transfer/directories.ts";
@@ -59,20 +60,29 @@ export async function findPaths(request: EraseRequest, found: Findings, modules:
   const pooled = (pools?.members ?? []).map(({ id }) => id).filter(isBindDirectory);
   const inPools = (await withRealPaths(pooled)).filter((path) => !pooled.includes(path));
   const own = [...data.filter(isBindDirectory), ...(await made.pathsOf(new Set(serviceNames)))];
+  const standalone = (await modules.engine.list({}, signal)).filter(({ labels }) => !(taskLabel in labels));
   for (const path of [...new Set(own)].sort()) {
     // The record of a pooled directory has its path inside the pool, whose files only the pool may delete.
     if (inPools.some((each) => isWithin(path, each))) continue;
     if ([...found.data.keys()].some((each) => isWithin(path, each))) continue;
-    if ((await withRealPaths([path])).some((each) => sparingSource(spared, each))) {
+    const names = await withRealPaths([path]);
+    const user = standalone.find(({ writable, readable = [] }) =>
+      names.some((each) => sparingSource([...writable, ...readable], each)),
+    );
+    if (user) {
+      found.kept[path] = `container ${user.name} uses it`;
+      continue;
+    }
+    if (names.some((each) => sparingSource(spared, each))) {
       if (!sparingSource(request.sparedData, path)) found.kept[path] = "another stack mounts it through a symlink";
       continue;
     }
     for (const each of [...(await made.copiesOf(path)), path]) {
       const obstacle = pooled.includes(each) ? "" : await made.obstacleOf(each);
       const erase = async () => {
-        const names = await withRealPaths([each]);
+        const recorded = await withRealPaths([each]);
         await pools?.erase(each);
-        for (const name of names) await made.erase(name, signal);
+        for (const name of recorded) await made.erase(name, signal);
       };
       if (obstacle) found.kept[each] = obstacle;
       else if (obstacle === "") found.data.set(each, erase);

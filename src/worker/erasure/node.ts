@@ -23,8 +23,10 @@ export async function eraseStack(
     if (deletes) await requireNoTasks(request.stack, modules, signal);
     for (const find of [findVolumes, findPaths, findImages, findTraces]) await find(request, found, modules, signal);
     notePools(found, modules);
-    for (const erase of deletes ? [...found.data.values(), ...found.images.values(), ...found.traces] : [])
+    for (const erase of deletes ? [...found.data.values(), ...found.images.values()] : [])
       await erase()?.catch(noteError);
+    // A volume that a container still uses must keep its files in its pool.
+    for (const erase of deletes && errors.length === 0 ? found.traces : []) await erase()?.catch(noteError);
   } catch (error) {
     noteError(error);
   }

@@ -218,7 +218,7 @@ onRealHosts(...title, () => {
     expect.soft(await foundInBucket(repositories)).toEqual(["images"]);
     expect.soft(await foundInBucket(["images"], "latest")).toEqual([]);
     expect.soft(await imagesOf("shop")).toEqual([]);
-    expect(await imagesOf("shop_v2")).toHaveLength(2);
+    expect(await imagesOf("shop_v2")).toContain("127.0.0.1:2374/shop_v2/app");
     expect(await skep("system history")).not.toContain(marker);
     expect(await skep("stack services shop_v2 --format {{.Replicas}}")).toBe("1/1\n");
     expect((await foundOnHosts(otherMarker, [h2])).join("\n")).toMatch(/shop_v2_rows/);

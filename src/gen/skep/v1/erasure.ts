@@ -35,7 +35,7 @@ export interface StackParts {
   readonly serviceNames: readonly string[];
   /** The names of volumes, and the paths of bind mounts. */
   readonly data: readonly string[];
-  /** The volumes among them that have another stack's label. */
+  /** The volumes among them whose label or row names another stack. */
   readonly foreignVolumes: readonly string[];
   /** From registries. */
   readonly images: readonly string[];

@@ -10,6 +10,7 @@ import { credentialKinds } from "../access.ts";
 import { withRestoreAdvice } from "../backups/dead-homes.ts";
 import { swarmBackupKinds, volumeBackupKinds } from "../backups/problems.ts";
 import { drillKinds } from "../drill.ts";
+import { erasureKinds } from "../erasure.ts";
 import { massFailureKinds } from "../mass-failure.ts";
 import { previewKinds } from "../previews.ts";
 import { splitVolumeKinds } from "../volumes/problems.ts";
@@ -124,6 +125,7 @@ export const swarmKinds = {
   },
   ...swarmBackupKinds,
   ...previewKinds,
+  ...erasureKinds,
   ...releaseKinds,
   ...credentialKinds,
 } satisfies ProblemKinds<Cluster>;

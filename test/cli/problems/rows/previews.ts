@@ -1,5 +1,6 @@
 import { wallTime } from "../../../../src/base/index.ts";
 import { Credential } from "../../../../src/gen/skep/v1/access.ts";
+import { Erasure } from "../../../../src/gen/skep/v1/erasure.ts";
 import { Release, StackRecord } from "../../../../src/gen/skep/v1/releases.ts";
 import type { Rows } from "../rows.ts";
 
@@ -10,6 +11,10 @@ export const rows: Rows = {
       const removal = { since: wallTime(nowMs), obstacle: "h2 is not responding" };
       tx.put("stack", StackRecord.fromPartial({ id: "shop-pr-1", preview: { removal } }));
     },
+  },
+  "stack-not-erased": {
+    says: "The erasure of shop is incomplete.",
+    cause: ({ tx }) => tx.put("erasure", Erasure.fromPartial({ id: "shop", errors: ["backups: the target is down"] })),
   },
   "credential-expiring": {
     says: "The credential ci, which deploys shop, has expired.",
