@@ -64,7 +64,7 @@ describe("commands", () => {
     ...each("completion", "bash, fish, zsh"),
     "image prune -f",
     // As in Docker, these only print a message.
-    ...["stack rm nosuch", "stack services nosuch"],
+    ...["stack rm nosuch", "stack erase nosuch", "stack services nosuch"],
   ];
   const withoutRow = {
     "needs a host or its engine":
