@@ -593,6 +593,8 @@ export interface Operations {
       size?: number;
       /** Confirms that the volume's home node, which is down or removed, is powered off. */
       homeIsOff?: boolean;
+      /** Allows a directory that has no home yet. */
+      new?: boolean;
     };
     answer: Bytes;
   };

@@ -53,6 +53,7 @@ export const areas: Readonly<Record<string, Area>> = {
   },
   "daily-work": { names: ["exec", "logs", "one-off", "one-offs", "port-forward"], tests: ["daily-work/"] },
   disasters: { names: ["drill", "recovery", "restore", "restores", "state-file"], tests: [disasters] },
+  export: { names: ["export", "exported", "reverse"], tests: ["export/"] },
   harness: { sources: ["test/e2e/support/", "Dockerfile", "docker-compose.test.yml"], tests: ["harness/"] },
   images: {
     names: ["emulation", "images", "logins", "registries", "registry"],

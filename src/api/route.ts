@@ -74,6 +74,8 @@ export const actions = {
   "port-forward": "port-forward requested",
   backup: "backup requested",
   restore: "restore requested",
+  export: "export requested",
+  "export-secrets": "export with secrets requested",
   "set-up": "setup requested",
   "turn-off": "turned off",
   "end-drill": "drill ended",

@@ -25,5 +25,6 @@ export { type LoadOptions, loadProject, type Project } from "./load.ts";
 export { ComposeError, Warnings } from "./messages.ts";
 export { outlineOf, type ServiceOutline, type VolumeOutline } from "./outline.ts";
 export { plainProject, printPlain, printProject, withOnlyServices } from "./print.ts";
+export { type ExportLayout, ReversedFile } from "./reverse/file.ts";
 export { analyzeTakeover, type Takeover } from "./takeover.ts";
 export { environmentOf, variablesOf } from "./variables.ts";

@@ -115,7 +115,7 @@ export async function openHostModules(
     readLimitHits,
     readRebootRequest: () => readRebootRequest(address.path),
     apiSocket: () => findApiSocket(options),
-    files: new RealFiles(syncedDirectories),
+    files: new RealFiles(syncedDirectories, resolve(dataDir)),
     syncedDirectories,
     sentCopies: new HostSentCopies(`${dataDir}/${directories.sentFiles}`, sentFiles),
     marks: new HostVolumeMarks(dataDir, systemRandom, systemClock),

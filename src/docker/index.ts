@@ -32,6 +32,7 @@ export type * from "./convergence-report.ts";
 export { differences } from "./differences.ts";
 export * from "./enum-names.ts";
 export type * from "./erasure.ts";
+export type * from "./export.ts";
 export type { Labels } from "./fields.ts";
 export type * from "./host-access.ts";
 export type * from "./images.ts";

@@ -25,6 +25,8 @@ export interface ImageIntake {
   describe(uploader: Uploader, repository: string, configs: readonly string[]): Promise<NewImage>;
   /** A blob, in gzip, of project files that the stack has sent. NotFound: no manager has them. */
   readSentFiles(stack: string, imageId: string, wanted: SentBlob): Promise<AsyncIterable<Uint8Array>>;
+  /** Any blob, in gzip. The caller has checked who may read it. */
+  readBlob(digest: string): Promise<AsyncIterable<Uint8Array>>;
 }
 
 export interface SentBlob {

@@ -12,7 +12,7 @@ const harmless = words(
   "ls, ps, inspect, history, logs, stats, explain, info, status, audit, doctor, top, ui, exec, daemon, bash, fish, zsh, " +
     "create, unpause, start, stop, restart, run, pull, push, login, retry, resume, promote, rebalance, scale, update, rotate, " +
     "backup kept, backup snapshots, backup files, compose up, move copy, move reopen, node add, node demote, notify test, " +
-    "secret rollback, service rollback, site maintenance, stack cancel, stack deploy, swarm ca, swarm join, " +
+    "secret rollback, service rollback, site maintenance, stack cancel, stack deploy, stack export, swarm ca, swarm join, " +
     "swarm join-token, swarm unlock, swarm unlock-key, swarm upgrade, system backup, volume backup, volume convert, " +
     "volume move, access revoke, docker builder prune, " +
     "docker network disconnect, docker system df, docker image save, docker context import, docker buildx bake, docker stack config",

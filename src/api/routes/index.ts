@@ -15,6 +15,7 @@ import { distributionRoutes } from "./distribution.ts";
 import { drillRoutes } from "./drill.ts";
 import { erasureRoutes } from "./erasure.ts";
 import { execRoutes } from "./exec.ts";
+import { exportRoutes } from "./export.ts";
 import { historyRoutes } from "./history.ts";
 import { imageRoutes } from "./images.ts";
 import { insightRoutes } from "./insight.ts";
@@ -87,6 +88,7 @@ export const routes: readonly Route[] = [
   ...releaseRoutes,
   ...erasureRoutes,
   ...projectRoutes,
+  ...exportRoutes,
   ...insightRoutes,
   ...overviewRoutes,
   ...problemRoutes,

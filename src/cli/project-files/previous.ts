@@ -3,7 +3,7 @@
 import { pipeline } from "node:stream";
 import { createGunzip, gunzipSync } from "node:zlib";
 import { isRecord, readAll, tryParseJson } from "../../base/index.ts";
-import { archiveBytesMax, filesInPack, indexedLayersOf } from "../../model/index.ts";
+import { archiveBytesMax, filesInPack, type IndexedFile, indexedLayersOf } from "../../model/index.ts";
 import type { CommandContext } from "../command.ts";
 import { CliError, DaemonError } from "../errors.ts";
 import { retryDuringOutage } from "../progress/wait.ts";
@@ -70,19 +70,21 @@ export async function withStoredContent(
   });
   if (stored.length === 0 || from === undefined) return entries;
   const filled = new Map(entries);
-  for (const [pack, files] of Map.groupBy(stored, (file) => file.pack)) {
-    const packed = await open(from.image, { part: "layer", digest: from.base?.packs[pack] }, context);
-    const chunks: Buffer[] = [];
-    for await (const parts of filesInPack(
-      pipeline(packed, createGunzip({ chunkSize }), () => {}),
-      files,
-    ))
-      for (const { file, bytes, isLast } of parts) {
-        chunks.push(Buffer.from(bytes));
-        if (isLast) filled.set(file.name, { type: "file", mode: file.mode, content: Buffer.concat(chunks.splice(0)) });
-      }
+  const chunks: Buffer[] = [];
+  for await (const { file, bytes, isLast } of storedChunks(stored, from, context)) {
+    chunks.push(Buffer.from(bytes));
+    if (isLast) filled.set(file.name, { type: "file", mode: file.mode, content: Buffer.concat(chunks.splice(0)) });
   }
   return filled;
+}
+
+/** Streams the content of files of an indexed image, one file after the other. */
+export async function* storedChunks(stored: readonly IndexedFile[], from: Downloaded, context: CommandContext) {
+  for (const [pack, files] of Map.groupBy(stored, (file) => file.pack)) {
+    const packed = await open(from.image, { part: "layer", digest: from.base?.packs[pack] }, context);
+    const unpacked = pipeline(packed, createGunzip({ chunkSize }), () => {});
+    for await (const parts of filesInPack(unpacked, files)) yield* parts;
+  }
 }
 
 async function open(image: SentImage, blob: { part: string; digest: string | undefined }, { client }: CommandContext) {

@@ -136,6 +136,7 @@ export { specChanges } from "./updates/spec-changes.ts";
 export type { UpdateOptions } from "./updates/update.ts";
 export { adoptDirectories, findUnhomedDirectories } from "./volumes/adoption.ts";
 export { planConversion } from "./volumes/conversion.ts";
+export { exportedSourcesOf, sourceUsesOf } from "./volumes/exported.ts";
 export { NodeFacts } from "./volumes/facts.ts";
 export { awaitsFirstStart } from "./volumes/first-start.ts";
 export { formerDirectoryOf } from "./volumes/mounts.ts";

@@ -105,8 +105,7 @@ export class Intake implements ImageIntake {
   }
 
   async readSentFiles(stack: string, imageId: string, { part, digest, readsIndex }: SentBlob): Promise<Bytes> {
-    const { store, replica } = this.#modules;
-    const image = store.table("image").get(imageId);
+    const image = this.#modules.store.table("image").get(imageId);
     const blob =
       part === "config" ? image?.blobs[0] : image?.blobs.slice(1).find((each) => [each.digest, ""].includes(digest));
     if (!blob || image?.stack !== stack || !holdsSentFiles(image) || image.holders.length === 0)
@@ -118,9 +117,13 @@ export class Intake implements ImageIntake {
       );
     if (holdsIndexedFiles(image) && part === "layer" && digest === "")
       throw new SwarmError("InvalidArgument", "invalid digest: name a layer of the indexed image");
-    if (!(await replica.blobs.verify(blob.digest)))
-      throw new SwarmError("Unavailable", "the leader has not yet copied the project files from the other managers");
-    return replica.blobs.read(blob.digest);
+    return this.readBlob(blob.digest, "the project files");
+  }
+
+  async readBlob(digest: string, what = "a stored image"): Promise<Bytes> {
+    const { blobs } = this.#modules.replica;
+    if (await blobs.verify(digest)) return blobs.read(digest);
+    throw new SwarmError("Unavailable", `the leader has not yet copied ${what} from the other managers`);
   }
 
   /** The lengths of those blobs that this manager has and the uploader may use (IM4). */

@@ -32,6 +32,8 @@ export interface ArchiveRequest {
   readonly nodeId: string | undefined;
   /** A restore on another node: the user has said that the home's host is off. */
   readonly isHomeOff?: boolean;
+  /** A restore on a named node: the directory need not have a home, because its first deploy is yet to come. */
+  readonly isNew?: boolean;
 }
 
 /** A bind-mounted directory that becomes a named volume on its node. */
@@ -40,6 +42,25 @@ export interface Conversion {
   readonly volume: string;
   readonly nodeId: string;
   readonly labels: Readonly<Record<string, string>>;
+}
+
+/** A volume or a path, and the node to read it on. */
+export interface NodeSource {
+  readonly id: string;
+  readonly nodeId: string;
+}
+
+/** The parts of a stack's export that the nodes have. */
+export interface ExportRequest {
+  /** The volumes and directories, which are sent as they were at one instant. */
+  readonly data: readonly NodeSource[];
+  /** The paths of project files. Their archives lack the directories in `apart`. */
+  readonly files: readonly NodeSource[];
+  readonly apart: readonly string[];
+  /** No task of the stack runs, so the data can be read without a copy. */
+  readonly isStopped: boolean;
+  /** Called once the data is copied. It throws if the data no longer belongs to the rest of the export. */
+  readonly confirm: () => void;
 }
 
 export interface ArchiveProgress extends CopyProgress {
@@ -68,6 +89,8 @@ export type ArchiveEvent<Result = ArchiveResult> =
 /** The work begins when the events are read, and ends with the signal. The events throw when it fails. */
 export interface VolumeArchives {
   backup(request: ArchiveRequest, mode: BackupMode, signal: AbortSignal): Promise<AsyncIterable<ArchiveEvent>>;
+  /** Sends one archive for each source, and an empty piece of bytes after each. */
+  export(request: ExportRequest, signal: AbortSignal): AsyncIterable<ArchiveEvent<Omit<ArchiveResult, "nodeId">>>;
   /** `totalBytes`: the archive's length; 0 if unknown. `write` and `end` take the archive under the returned id. */
   restore(
     request: ArchiveRequest,

@@ -152,8 +152,11 @@ export class BackupSteps {
     }
   }
 
+  /** Without a repository, the archives go to the leader. */
   async savePaths(step: Step): Promise<StepResult> {
     const { order } = step;
+    const send = (archives: Bytes) => Array.fromAsync(step.pipe(archives)).then(() => undefined);
+    if (!order.repository) return savePaths(step, this.#modules.files.checkouts, send);
     const { labels, attachment } = await syncStatesOf(order.paths?.names ?? [], this.#modules);
     const facts = factsOf(order, "dump", { labels, idMapping: "" });
     async function* withAttachment(archives: Bytes): Bytes {

@@ -25,6 +25,7 @@ const singleLooksMax = 16;
 const encoding = "latin1";
 
 export class RealFiles implements HostFiles {
+  readonly dataDirectory: string | undefined;
   readonly prepareOverlay = prepareOverlay;
   readonly #reads = new Semaphore(() => readsMax);
 
@@ -37,8 +38,9 @@ export class RealFiles implements HostFiles {
   /** Likewise, at most one `lookAll` has a thread. */
   #isInspecting = false;
 
-  constructor(synced?: Pick<HostSyncedDirectories, "describe">) {
+  constructor(synced?: Pick<HostSyncedDirectories, "describe">, dataDirectory?: string) {
     this.#synced = synced;
+    this.dataDirectory = dataDirectory;
   }
 
   async look(path: string, isBrief = false): Promise<DirectoryFacts | undefined> {

@@ -10,7 +10,14 @@ import {
   type PoolStatus,
   VolumeCopy,
 } from "../../gen/skep/v1/copies.ts";
-import { boundDirectoryOf, isBindDirectory, isLocalVolume, isWithin, parseCopyName } from "../../model/index.ts";
+import {
+  boundDirectoryOf,
+  isBindDirectory,
+  isLocalVolume,
+  isWithin,
+  parseCopyName,
+  pathsOverlap,
+} from "../../model/index.ts";
 import { taskLabel } from "../container/names.ts";
 import type { HostMount } from "./file-systems.ts";
 import type { VolumeMarks } from "./marks.ts";
@@ -32,6 +39,8 @@ export const anonymousVolumeName = /^[0-9a-f]{64}$/;
 
 /** The file system of the engine's host. */
 export interface HostFiles {
+  /** The daemon's own. */
+  readonly dataDirectory?: string | undefined;
   /** Undefined: the path does not exist. `isBrief` leaves out a directory's `laid`, which needs a walk of its files. */
   look(path: string, isBrief?: boolean): Promise<DirectoryFacts | undefined>;
   /** Whether a synced directory holds only unmodified project files, apart from these directories inside it. */
@@ -85,7 +94,7 @@ export async function listCopies(request: CopiesRequest, modules: Modules, signa
   try {
     const found = await withPools(request, modules, signal, async () => [
       ...(await findVolumes(request, modules, signal)),
-      ...(await findBindDirectories(request, modules)),
+      ...(await findBindDirectories(request, modules, signal)),
     ]);
     // The notes are read after the list, because a note is written before its volume goes.
     const removedMarks: string[] = [];
@@ -183,9 +192,15 @@ export function toCopyUser({ name, state, labels }: EngineVolume["containers"][n
 
 async function findBindDirectories(
   { names, listsFiles, asksRoom, isBrief, resolvedOnly }: CopiesRequest,
-  { files }: Modules,
+  { files, engine }: Modules,
+  signal: AbortSignal,
 ): Promise<VolumeCopy[]> {
-  const mounts = asksRoom && names.some(isBindDirectory) ? await files?.submounts?.("/") : undefined;
+  const asksMore = asksRoom && names.some(isBindDirectory);
+  const mounts = asksMore ? await files?.submounts?.("/") : undefined;
+  const roots = asksMore
+    ? [files?.dataDirectory, (await engine.info(signal)).dataRoot].flatMap((each) => each || [])
+    : [];
+  const nodeState = await Promise.all(roots.map(async (root) => (await files?.resolve?.(root))?.realPath ?? root));
   const resolved = new Set(resolvedOnly);
   const found: VolumeCopy[] = [];
   const paths = [...new Set(names.filter(isBindDirectory))];
@@ -206,6 +221,7 @@ async function findBindDirectories(
         ...facts,
         laid,
         submount,
+        hasNodeState: nodeState.some((root) => pathsOverlap(root, facts.realPath ?? name)) || undefined,
         listing: listed && { names: listed },
       }),
     );

@@ -141,7 +141,7 @@ const repairs: readonly Repair[] = [
 const withoutRow: Readonly<Record<string, string>> = {
   "changes nothing":
     "ls, ps, inspect, history, logs, stats, plan, explain, info, status, version, audit, doctor, whoami, bash, fish, zsh, " +
-    "compose events, compose export, compose images, compose port, compose volumes, " +
+    "compose events, compose export, stack export, compose images, compose port, compose volumes, " +
     "port-forward, config, stack services, backup files, backup kept, backup snapshots, system backup, volume backup, notify test",
   "sends the requests of other commands": "top, ui, compose run, compose wait",
   "changes the swarm, its nodes or its backups, which no deploy writes":

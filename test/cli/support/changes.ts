@@ -127,7 +127,7 @@ export const otherCommands: Readonly<Record<string, string>> = {
   secret: "create history inspect ls prune rm",
   service: "create exec explain history inspect logs ls plan port-forward ps run stats",
   site: "logs ls retry",
-  stack: "config erase history logs ls plan ps services",
+  stack: "config erase export history logs ls plan ps services",
   swarm: "ca init join join-token unlock unlock-key update upgrade",
   system: "backup history info status",
   volume: "dismiss inspect ls prune rm",

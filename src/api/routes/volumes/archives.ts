@@ -32,7 +32,8 @@ async function backup(call: LeaderCall): Promise<ApiResponse> {
 function restore(call: LeaderCall): ApiResponse {
   const size = call.query.get("size") || "0";
   if (!/^\d{1,15}$/.test(size)) throw invalid(`invalid size ${printable(size)}: expected a number of bytes`);
-  const request = { ...decodeArchiveRequest(call), isHomeOff: call.query.flag("homeIsOff") };
+  const consents = { isHomeOff: call.query.flag("homeIsOff"), isNew: call.query.flag("new") };
+  const request = { ...decodeArchiveRequest(call), ...consents };
   const { id, events } = leaderPart(call, "archives").restore(request, Number(size), call.request.closed());
   return answer(call, events, id);
 }

@@ -98,7 +98,7 @@ async function extractWith(tree: TreeWriter, archive: Readable): Promise<void> {
   await tree.finish();
 }
 
-class TreeWriter {
+export class TreeWriter {
   readonly #root: string;
   readonly #onSkip: (name: string) => void;
   /** Real directories, which no later entry can replace. Only those that are new have a header. */

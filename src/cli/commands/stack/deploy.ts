@@ -7,11 +7,13 @@ import { fileFlags, readStack } from "../../deploy/read/files.ts";
 import { readForRelease } from "../../deploy/release.ts";
 import type { DeployRequest } from "../../deploy/request.ts";
 import { CliError } from "../../errors.ts";
-import { toggle } from "../../flags/basic.ts";
+import { text, toggle } from "../../flags/basic.ts";
 import { positiveDuration } from "../../flags/quantities.ts";
 import { quietProgress } from "../../flags/shared.ts";
 import { asPreview } from "../../previews.ts";
 import { humanDuration } from "../../words.ts";
+
+const notWithArchive = ["compose-file", "env-file", "profile", "expires", "auto"] as const;
 
 export const deploy = verb({
   name: "deploy",
@@ -28,6 +30,7 @@ export const deploy = verb({
       about: "Deploy a preview that is deleted, with its volumes, after 7 days",
       command: "skep stack deploy --expires 7d shop-pr-42",
     },
+    { about: "Deploy an exported stack with its data", command: "skep stack deploy --archive shop.tar" },
   ],
   args: { min: 0, max: 1 },
   offers: { names: ["stack"] },
@@ -36,6 +39,10 @@ export const deploy = verb({
     ...changeFlags,
     ...buildFlags,
     ...releaseFlags,
+    archive: text("Deploy the archive of 'skep stack export' with its data, and unpack its files into ./STACK", {
+      offers: "files",
+    }),
+    "replace-data": toggle("With --archive, replace the data of existing volumes, and keep the previous data aside"),
     detach: toggle("Exit once all services are submitted, instead of waiting for them to converge", { short: "d" }),
     expires: expiresFlag,
     quiet: quietProgress,
@@ -58,6 +65,16 @@ export const deploy = verb({
       timeoutMs: flags.timeout ? flags.timeout / 1e6 : undefined,
       isQuiet: flags.quiet === true,
     };
+    if (flags.archive !== undefined) {
+      const conflict = notWithArchive.find((each) => flags[each] !== undefined);
+      if (conflict) throw new CliError(`conflicting options: --archive cannot be used with --${conflict}`, 125);
+      const { deployArchive } = await import("../../export/import.ts");
+      return deployArchive({ path: flags.archive, name, replaces: flags["replace-data"] === true }, request, {
+        client,
+        io,
+      });
+    }
+    if (flags["replace-data"]) throw new CliError("--replace-data needs --archive", 125);
     const defaults = (stack: string) => deployedDefaults(stack, client);
     const file = await readForRelease(request, (onName) => readStack(name, flags, io, defaults, onName), {
       client,

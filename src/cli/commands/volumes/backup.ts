@@ -38,39 +38,51 @@ export const backup = verb({
     quiet: quietProgress,
   },
   async run({ flags: { mode, node, output: path = "-", quiet = false }, args: [name = ""], client, io }) {
-    const output = path === "/dev/stdout" ? "-" : path;
-    if (output === "-" && io.stdout.isTerminal) {
-      throw new CliError("cowardly refusing to save to a terminal. Use the -o flag or redirect");
-    }
-    const stop = new AbortController();
-    let outcome: ArchiveOutcome | undefined;
-    // The request is sent at the first read, so no task stops for a file that cannot be written.
-    async function* archive(): AsyncGenerator<Uint8Array, void, void> {
+    const outcome = await saveArchive({ path, quiet, what: "backup" }, io, async function* (signal) {
       const { body } = await client.stream(
         `/skep/v1/volumes/${segment(dataIdOf(name))}/backup`,
-        { query: { mode, node }, signal: stop.signal, isEndless: true },
+        { query: { mode, node }, signal, isEndless: true },
         "POST",
       );
-      outcome = yield* followArchive(body, { io, quiet });
-    }
-    const forget = io.onInterrupt(() => stop.abort(new CliError("the backup was interrupted")));
-    try {
-      await (output === "-" ? print(archive(), io) : io.writeSecretFile(output, archive()));
-    } catch (error) {
-      if (stop.signal.aborted) throw stop.signal.reason;
-      throw error instanceof CliError ? error : new CliError(fileErrorText(output, error));
-    } finally {
-      forget();
-      stop.abort();
-    }
-    warn(outcome?.Warnings ?? [], io);
-    const quiesced = outcome?.Quiesced;
-    if (!quiet && quiesced)
-      io.stderr.write(`the tasks were ${quiesced.How} for ${(quiesced.Duration / 1e9).toFixed(2)} s\n`);
+      return yield* followArchive(body, { io, quiet });
+    });
     if (!quiet) io.stderr.write(`backed up ${name} from ${outcome?.Hostname}\n`);
     if (outcome?.WriterDown) throw new CliError(`the archive is complete, but a task that uses volume ${name} is down`);
   },
 });
+
+/** Writes an archive to a file or to STDOUT, and prints its warnings and its pause. */
+export async function saveArchive(
+  { path, quiet, what }: { readonly path: string; readonly quiet: boolean; readonly what: string },
+  io: Io,
+  read: (signal: AbortSignal) => AsyncGenerator<Uint8Array, ArchiveOutcome, void>,
+): Promise<ArchiveOutcome | undefined> {
+  const output = path === "/dev/stdout" ? "-" : path;
+  if (output === "-" && io.stdout.isTerminal) {
+    throw new CliError("cowardly refusing to save to a terminal. Use the -o flag or redirect");
+  }
+  const stop = new AbortController();
+  let outcome: ArchiveOutcome | undefined;
+  // The request is sent at the first read, so no task stops for a file that cannot be written.
+  async function* archive(): AsyncGenerator<Uint8Array, void, void> {
+    outcome = yield* read(stop.signal);
+  }
+  const forget = io.onInterrupt(() => stop.abort(new CliError(`the ${what} was interrupted`)));
+  try {
+    await (output === "-" ? print(archive(), io) : io.writeSecretFile(output, archive()));
+  } catch (error) {
+    if (stop.signal.aborted) throw stop.signal.reason;
+    throw error instanceof CliError ? error : new CliError(fileErrorText(output, error));
+  } finally {
+    forget();
+    stop.abort();
+  }
+  warn(outcome?.Warnings ?? [], io);
+  const quiesced = outcome?.Quiesced;
+  if (!quiet && quiesced)
+    io.stderr.write(`the tasks were ${quiesced.How} for ${(quiesced.Duration / 1e9).toFixed(2)} s\n`);
+  return outcome;
+}
 
 async function print(archive: AsyncIterable<Uint8Array>, { stdout }: Io): Promise<void> {
   for await (const bytes of archive) {

@@ -42,48 +42,19 @@ export const restore = verb({
     if (input === "-" && io.stdin.isTerminal) throw new CliError("specify the archive with -i, or redirect STDIN");
     const homeIsOff = yes || (node !== undefined && (await askWhetherHomeIsOff(name, input !== "-", client, io)));
     const over = new AbortController();
-    const { signal } = over;
     const fault = (error: unknown): CliError =>
       error instanceof CliError ? error : new CliError(fileErrorText(input, error));
     const file =
       input === "-" ? undefined : await io.openFile(input).catch((error: unknown) => Promise.reject(fault(error)));
     const consent = yes ? "given" : file ? "ask" : "none";
-    const fail = (error: unknown): never => {
-      over.abort();
-      throw error;
-    };
-    const archive = await checkArchive(file ?? io.stdin.bytes(signal), name, consent, io).catch((error: unknown) =>
-      fail(fault(error)),
+    const archive = await checkArchive(file ?? io.stdin.bytes(over.signal), name, consent, io).catch(
+      (error: unknown) => {
+        over.abort();
+        throw fault(error);
+      },
     );
-    const { body } = await client
-      .stream(
-        `/skep/v1/volumes/${segment(dataIdOf(name))}/restore`,
-        { query: { node, size: file?.size, ...(homeIsOff && { homeIsOff }) }, signal },
-        "POST",
-      )
-
-      .catch(fail);
-    let sending: Promise<void> | undefined;
-    let isSent = false;
-    const onStatus = ({ ID = "" }: ArchiveStatus): void => {
-      sending ??= send(`/skep/v1/restores/${ID}`, archive, { client, io }, signal).then(
-        () => void (isSent = true),
-        // An unknown restore has ended, and its answer says why.
-        (error: unknown) => (isNotFound(error) ? undefined : over.abort(fault(error))),
-      );
-    };
-    let outcome: ArchiveOutcome;
-    try {
-      const last = await followArchive(body, { io, quiet, onStatus }).next();
-      if (!last.done) throw new CliError("unexpected response from the daemon to the restore request");
-      outcome = last.value;
-    } catch (error) {
-      if (signal.aborted) throw signal.reason;
-      if (!(error instanceof ConnectionLost) || !isSent) throw error;
-      throw new CliError(`${error.message}: the restore may or may not have happened`);
-    } finally {
-      over.abort();
-    }
+    const query = { node, size: file?.size, ...(homeIsOff && { homeIsOff }) };
+    const outcome = await restoreArchive(dataIdOf(name), archive, { query, quiet, over, fault }, { client, io });
     warn(outcome.Warnings, io);
     io.stdout.write(`${name}\n`);
     if (!quiet) io.stderr.write(`restored on ${outcome.Hostname}\n`);
@@ -91,6 +62,46 @@ export const restore = verb({
     await waitForRestoredTasks([dataIdOf(name)], { client, io });
   },
 });
+
+interface RestoreOptions {
+  readonly query: { readonly node: string | undefined; readonly size: number | undefined; readonly new?: boolean };
+  readonly quiet: boolean;
+  /** It is aborted when the restore ends. */
+  readonly over: AbortController;
+  /** Explains an error in reading the archive. */
+  readonly fault: (error: unknown) => CliError;
+}
+
+/** Uploads the archive, and follows the restore to its end. */
+export async function restoreArchive(
+  id: string,
+  archive: AsyncIterable<Uint8Array>,
+  { query, quiet, over, fault }: RestoreOptions,
+  { client, io }: CommandContext,
+): Promise<ArchiveOutcome> {
+  const { signal } = over;
+  let sending: Promise<void> | undefined;
+  let isSent = false;
+  const onStatus = ({ ID = "" }: ArchiveStatus): void => {
+    sending ??= send(`/skep/v1/restores/${ID}`, archive, { client, io }, signal).then(
+      () => void (isSent = true),
+      // An unknown restore has ended, and its answer says why.
+      (error: unknown) => (isNotFound(error) ? undefined : over.abort(fault(error))),
+    );
+  };
+  try {
+    const { body } = await client.stream(`/skep/v1/volumes/${segment(id)}/restore`, { query, signal }, "POST");
+    const last = await followArchive(body, { io, quiet, onStatus }).next();
+    if (!last.done) throw new CliError("unexpected response from the daemon to the restore request");
+    return last.value;
+  } catch (error) {
+    if (signal.aborted) throw signal.reason;
+    if (!(error instanceof ConnectionLost) || !isSent) throw error;
+    throw new CliError(`${error.message}: the restore may or may not have happened`);
+  } finally {
+    over.abort();
+  }
+}
 
 /** False: the home is up, or there is none. The leader checks again. */
 async function askWhetherHomeIsOff(name: string, mayAsk: boolean, client: Client, io: Io): Promise<boolean> {

@@ -115,6 +115,10 @@ export interface VolumeCopy {
   readonly submount?:
     | string
     | undefined;
+  /** For `asks_room`: the directory overlaps that of the daemon or the engine, which have keys and all volumes. */
+  readonly hasNodeState?:
+    | boolean
+    | undefined;
   /** For `searches_writes`: a task has written to the volume, and its status will say so. */
   readonly isWritten?:
     | boolean
@@ -564,6 +568,7 @@ function createBaseVolumeCopy(): VolumeCopy {
     laid: undefined,
     listing: undefined,
     submount: undefined,
+    hasNodeState: undefined,
     isWritten: undefined,
     diskStamp: undefined,
     pool: undefined,
@@ -624,6 +629,9 @@ export const VolumeCopy = {
     }
     if (message.submount !== undefined) {
       writer.uint32(6562).string(message.submount);
+    }
+    if (message.hasNodeState !== undefined) {
+      writer.uint32(6576).bool(message.hasNodeState);
     }
     if (message.isWritten !== undefined) {
       writer.uint32(6568).bool(message.isWritten);
@@ -776,6 +784,13 @@ export const VolumeCopy = {
 
           message.submount = reader.string();
           continue;
+        case 822:
+          if (tag !== 6576) {
+            break;
+          }
+
+          message.hasNodeState = reader.bool();
+          continue;
         case 821:
           if (tag !== 6568) {
             break;
@@ -857,6 +872,7 @@ export const VolumeCopy = {
       ? FileListing.fromPartial(object.listing)
       : undefined;
     message.submount = object.submount ?? undefined;
+    message.hasNodeState = object.hasNodeState ?? undefined;
     message.isWritten = object.isWritten ?? undefined;
     message.diskStamp = object.diskStamp ?? undefined;
     message.pool = (object.pool !== undefined && object.pool !== null)

@@ -239,6 +239,13 @@ export interface TransferOrder {
   readonly expectsIdle?:
     | boolean
     | undefined;
+  /**
+   * SNAPSHOT: the pause overlaps those of other nodes. The node sends a byte through its pipe before the pause and after
+   * its copy, and each time waits for the leader's byte.
+   */
+  readonly sharesPause?:
+    | boolean
+    | undefined;
   /** SAVE_PATHS, RESTORE_PATHS. */
   readonly paths?:
     | ProjectPaths
@@ -638,6 +645,7 @@ function createBaseTransferOrder(): TransferOrder {
     keptFree: undefined,
     parents: {},
     expectsIdle: undefined,
+    sharesPause: undefined,
     paths: undefined,
     replicaHostnames: undefined,
     entry: undefined,
@@ -737,6 +745,9 @@ export const TransferOrder = {
     });
     if (message.expectsIdle !== undefined) {
       writer.uint32(1928).bool(message.expectsIdle);
+    }
+    if (message.sharesPause !== undefined) {
+      writer.uint32(1936).bool(message.sharesPause);
     }
     if (message.paths !== undefined) {
       ProjectPaths.encode(message.paths, writer.uint32(2002).fork()).ldelim();
@@ -982,6 +993,13 @@ export const TransferOrder = {
 
           message.expectsIdle = reader.bool();
           continue;
+        case 242:
+          if (tag !== 1936) {
+            break;
+          }
+
+          message.sharesPause = reader.bool();
+          continue;
         case 250:
           if (tag !== 2002) {
             break;
@@ -1102,6 +1120,7 @@ export const TransferOrder = {
       return acc;
     }, {});
     message.expectsIdle = object.expectsIdle ?? undefined;
+    message.sharesPause = object.sharesPause ?? undefined;
     message.paths = (object.paths !== undefined && object.paths !== null)
       ? ProjectPaths.fromPartial(object.paths)
       : undefined;

@@ -12,8 +12,11 @@ import {
   type ArchiveResult,
   type BackupMode,
   type Conversion,
+  type ExportRequest,
   isBindDirectory,
   isCopyLost,
+  isDataSource,
+  isDirectoryPath,
   type NodeVolumes,
   nodeName,
   parseCopyName,
@@ -25,6 +28,7 @@ import { Backup } from "./backup.ts";
 import { convertDirectory } from "./convert.ts";
 import { requireUnconverted } from "./directory-restore.ts";
 import { type ProgressReporter, streamEvents } from "./events.ts";
+import { Export } from "./export.ts";
 import { GroupRestore } from "./group-restore.ts";
 import { VolumeLocks } from "./locks.ts";
 import { Restore, type RestoreModules, type RestoreOrder } from "./restore.ts";
@@ -78,6 +82,15 @@ export class Archives implements VolumeArchives {
       });
       return result;
     }, signal);
+  }
+
+  export(request: ExportRequest, signal: AbortSignal): ReturnType<VolumeArchives["export"]> {
+    const volumes = request.data.map(({ id }) => id);
+    for (const volume of volumes) requireWholeBackup(this.#modules.store, volume);
+    return this.follow(
+      (reporter) => this.#locked(volumes, () => new Export(request, reporter, this.#modules).run(), reporter.signal),
+      signal,
+    );
   }
 
   restore(request: ArchiveRequest, totalBytes: number, signal: AbortSignal): ReturnType<VolumeArchives["restore"]> {
@@ -203,9 +216,10 @@ export class Archives implements VolumeArchives {
   }
 
   /** Undefined: the request names no node, and the volume has no home in the swarm. */
-  #nodeOf({ volume, nodeId }: ArchiveRequest): string | undefined {
+  #nodeOf({ volume, nodeId, isNew }: ArchiveRequest): string | undefined {
     const { store } = this.#modules;
-    if (isBindDirectory(volume) && !store.table("volume").get(volume))
+    const mayLackHome = !isBindDirectory(volume) || (isNew && isDirectoryPath(volume) && isDataSource(volume));
+    if (!mayLackHome && !store.table("volume").get(volume))
       throw new SwarmError("InvalidArgument", `${volume} is a bind mount without a home`);
     const node = store.table("node").get(nodeId ?? store.table("volume").get(volume)?.home ?? "");
     if (node?.status?.state !== NodeState.DOWN) return node?.id;

@@ -17,7 +17,7 @@ import { savedHostnamesOf, type View } from "../../../store/index.ts";
 import type { Copier } from "./copier.ts";
 import type { ProgressReporter } from "./events.ts";
 import type { TransferJobs } from "./jobs.ts";
-import type { FieldsOf, StepOrder, TransferKey } from "./orders.ts";
+import type { FieldsOf, Order, StepOrder, TransferKey } from "./orders.ts";
 import { type Bytes, Pipes } from "./pipes.ts";
 import { StagingSnapshot } from "./staging-snapshot.ts";
 
@@ -108,37 +108,45 @@ export class Backup {
     return size ? size.bytes + size.files * entryBytes : 0;
   }
 
-  async #pack(order: FieldsOf<TransferStep.PACK>, totalBytes: number): Promise<TransferResult> {
-    const { jobs, clock } = this.#modules;
-    const { signal, progress, send } = this.#reporter;
-    const pipes = new Pipes(clock, signal);
-    const read = new Wake();
-    // The node closes its pipe after the leader's end, so that end must come after the last byte.
-    async function* untilRead(): Bytes {
-      await read.wait(pipes.signal);
-      yield* [];
-    }
-    const pipe = pipes.open(untilRead);
-    const pass = async (): Promise<void> => {
-      let doneBytes = 0;
-      for await (const bytes of pipe.fromNode) {
-        doneBytes += bytes.length;
-        progress("sending", doneBytes, Math.max(doneBytes, totalBytes));
-        await send(bytes);
-      }
-      progress("sending", doneBytes, doneBytes);
-      read.notify();
-    };
-    pass().catch((error: unknown) => pipes.fail(error));
+  #pack(order: FieldsOf<TransferStep.PACK>, totalBytes: number): Promise<TransferResult> {
     const replicaHostnames = hostnamesForBackup(this.#key.volume, this.#nodeId, this.#modules);
-    return jobs
-      .run(this.#nodeId, { ...this.#key, ...order, replicaHostnames, step: TransferStep.PACK }, pipes.signal, pipe)
-      .finally(() => pipes.close());
+    const pack = { ...this.#key, ...order, replicaHostnames, step: TransferStep.PACK } as const;
+    return relayToClient(this.#nodeId, pack, totalBytes, this.#reporter, this.#modules);
   }
 
   #step(order: StepOrder): ReturnType<TransferJobs["run"]> {
     return this.#modules.jobs.run(this.#nodeId, { ...this.#key, ...order }, this.#reporter.signal);
   }
+}
+
+/** Runs a step, and sends the client the bytes that the node writes. */
+export function relayToClient(
+  nodeId: string,
+  order: Order,
+  totalBytes: number,
+  { signal, progress, send }: ProgressReporter,
+  { jobs, clock }: BackupModules,
+): Promise<TransferResult> {
+  const pipes = new Pipes(clock, signal);
+  const read = new Wake();
+  // The node closes its pipe after the leader's end, so that end must come after the last byte.
+  async function* untilRead(): Bytes {
+    await read.wait(pipes.signal);
+    yield* [];
+  }
+  const pipe = pipes.open(untilRead);
+  const pass = async (): Promise<void> => {
+    let doneBytes = 0;
+    for await (const bytes of pipe.fromNode) {
+      doneBytes += bytes.length;
+      progress("sending", doneBytes, Math.max(doneBytes, totalBytes));
+      if (bytes.length > 0) await send(bytes);
+    }
+    progress("sending", doneBytes, doneBytes);
+    read.notify();
+  };
+  pass().catch((error: unknown) => pipes.fail(error));
+  return jobs.run(nodeId, order, pipes.signal, pipe).finally(() => pipes.close());
 }
 
 const liveWarning =
@@ -148,7 +156,11 @@ const fullDiskWarning =
 const liveHint = "Skep stops only the tasks of a volume that has a home. With --mode live, containers keep running.";
 const stopHint = "With --mode stop, a backup needs no space, but the tasks stop until it ends.";
 
-function outcomeOf(ordered: "paused" | "stopped", result: TransferResult, remarks: readonly string[] = []): Outcome {
+export function outcomeOf(
+  ordered: "paused" | "stopped",
+  result: TransferResult,
+  remarks: readonly string[] = [],
+): Outcome {
   const { quiescedMs: durationMs, notResumed, isPausedForSpace } = result;
   const warnings = isPausedForSpace && durationMs > 0 ? [fullDiskWarning] : remarks;
   return {

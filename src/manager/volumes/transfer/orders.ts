@@ -26,13 +26,13 @@ export type StepOrder =
   | Step<
       TransferStep.SNAPSHOT,
       "isSnapshot" | "pass",
-      "base" | "quiesce" | "expectsIdle" | "companions" | "parents" | "holdMs"
+      "base" | "quiesce" | "expectsIdle" | "companions" | "parents" | "holdMs" | "sharesPause"
     >
   | Step<TransferStep.UPLOAD, "repository" | "snapshot">
   | Step<TransferStep.UPLOAD, "repository" | "snapshot" | "pointOf" | "snapshotId" | "tree" | "parents">
   | Step<TransferStep.LOAD, "repository" | "snapshotId" | "load">
   | Step<TransferStep.DUMP, "repository" | "snapshot" | "dump">
-  | Step<TransferStep.SAVE_PATHS, "repository" | "snapshot" | "paths">
+  | Step<TransferStep.SAVE_PATHS, "paths", "repository" | "snapshot">
   | Step<TransferStep.RESTORE_PATHS, "repository" | "snapshotId" | "paths" | "labels">
   | Step<TransferStep.DOWNLOAD, "repository" | "snapshotId" | "size", "tree">
   | Step<TransferStep.DOWNLOAD, "pointOf" | "snapshotId">

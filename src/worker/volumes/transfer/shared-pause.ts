@@ -1,6 +1,7 @@
-// Lets the snapshots of several volumes share one pause.
+// Lets the snapshots of several volumes share one pause, also with other nodes.
 
-import type { WhileStill } from "./files.ts";
+import { orAborted, SwarmError } from "../../../base/index.ts";
+import type { Bytes, Step, WhileStill } from "./files.ts";
 
 type Work = (signal: AbortSignal) => Promise<void>;
 
@@ -34,4 +35,26 @@ export async function inOnePause<T>(
   for (const each of running) each.catch(over.reject);
   await Promise.allSettled(running);
   return Promise.all(running);
+}
+
+/**
+ * Resolves when every node is ready to pause. The returned work reports that this node has copied, and resolves when all
+ * have. It runs inside the pause, so there is an instant at which the writers of all nodes are paused.
+ */
+export async function joinOtherNodes({ pipe }: Step): Promise<Work> {
+  const copied = Promise.withResolvers<void>();
+  async function* reports(): Bytes {
+    yield Uint8Array.of(1);
+    await copied.promise;
+    yield Uint8Array.of(1);
+  }
+  const answers = pipe(reports())[Symbol.asyncIterator]();
+  const untilAnswer = async (): Promise<void> => {
+    if ((await answers.next()).done) throw new SwarmError("Aborted", "the leader ended the shared pause");
+  };
+  await untilAnswer();
+  return (signal) => {
+    copied.resolve();
+    return orAborted(untilAnswer(), signal);
+  };
 }

@@ -5,7 +5,7 @@ import type { EngineVolume } from "../../../engine/index.ts";
 import { Quiesce } from "../../../gen/skep/v1/transfer.ts";
 import type { Step, StepResult, VolumeFiles, WhileStill } from "./files.ts";
 import type { QuiesceOutcome, Quiescer } from "./quiescer.ts";
-import { inOnePause } from "./shared-pause.ts";
+import { inOnePause, joinOtherNodes } from "./shared-pause.ts";
 import { type StepVolumes, stepsOfVolumes } from "./step-volumes.ts";
 
 interface Modules {
@@ -34,10 +34,13 @@ export async function snapshotStep(step: Step, stepVolumes: StepVolumes, modules
   let outcome: QuiesceOutcome | undefined;
   let copiedAfterMs = 0;
   const results = await inOnePause(snapshots, async (work) => {
-    const timed = (own: AbortSignal) =>
-      work(own).finally(() => {
-        copiedAfterMs = Math.floor(clock.monotonic() - startedMs);
-      });
+    const untilAllCopied = order.sharesPause ? await joinOtherNodes(step) : undefined;
+    const timed = async (own: AbortSignal) => {
+      const value = await work(own);
+      copiedAfterMs = Math.floor(clock.monotonic() - startedMs);
+      await untilAllCopied?.(own);
+      return value;
+    };
     const { value, ...rest } = await quiescer.run(volumes, order.quiesce, timed, signal, order);
     outcome = rest;
     return value;
