@@ -85,8 +85,9 @@ export class ChangeFilter {
   #volume(queue: WorkQueue, row: Volume | undefined, previous: Volume | undefined): void {
     if (row?.home && row.home !== previous?.home) queueGroupOfVolume(this.#view, queue, row);
     if (!previous?.home) return;
-    if (row?.home === previous.home && deepEqual(row.move, previous.move) && deepEqual(row.failure, previous.failure))
-      return;
+    const isUnchanged =
+      row?.home === previous.home && deepEqual(row.move, previous.move) && deepEqual(row.failure, previous.failure);
+    if (isUnchanged) return;
     for (const task of this.#view.table("task").by("node", previous.home)) {
       if (!isWanted(task)) continue;
       if (hasLocalMounts(taskSpecOf(this.#view, task)) || groupVolumesOf(this.#view, task).length > 0)
@@ -151,7 +152,7 @@ export class ChangeFilter {
         if (roleOf(task) === "stranded") queue.addSlot(slotOf(task));
     }
     // The end of a drain, or a new label, may let an old task stay. Its candidate is then one too many.
-    if (row && previous && row.spec !== previous.spec && !deepEqual(row.spec, previous.spec)) {
+    if (hasNewSpec(row, previous)) {
       for (const task of this.#view.table("task").by("node", id))
         if (task.serviceId !== "" && isWanted(task) && hasOtherWantedTask(this.#view, task))
           queue.addSlot(slotOf(task));
@@ -161,13 +162,23 @@ export class ChangeFilter {
       if (task.serviceId === "") continue;
       queue.addSlot(slotOf(task));
       // A task that stopped frees a place, so the job may run another task.
-      if (task.jobIteration !== undefined && task.slot > 0 && !isWanted(task)) queue.addRecount(task.serviceId);
+      if (isOfReplicatedJob(task) && !isWanted(task)) queue.addRecount(task.serviceId);
     }
   }
 
   #index(service: Service): void {
     if (isGlobal(specOf(this.#view, service))) this.#global.add(service.id);
   }
+}
+
+function hasNewSpec(row: Node | undefined, previous: Node | undefined): boolean {
+  if (row === undefined || previous === undefined) return false;
+  return row.spec !== previous.spec && !deepEqual(row.spec, previous.spec);
+}
+
+/** The tasks of global services and global jobs have slot 0. */
+function isOfReplicatedJob(task: Task): boolean {
+  return task.jobIteration !== undefined && task.slot > 0;
 }
 
 /** Whether only the update's progress and its message changed. */
@@ -188,32 +199,45 @@ function isProgressOnly(row: Service, previous: Service): boolean {
 
 /** Whether a change of a task can mean that its service needs another slot, or that its update can continue. */
 function mattersToService(service: Service, row: Task | undefined, previous: Task | undefined): boolean {
-  const task = row ?? previous;
-  // A global service needs no other slot for it: the slot is the node.
-  if (row === undefined)
-    return task !== undefined && task.slot > 0 && task.jobIteration === undefined && isWanted(task);
-  // The service may have changed while the task was stranded.
-  if (previous !== undefined && roleOf(previous) === "stranded" && roleOf(row) === "replica") return true;
+  if (row === undefined) {
+    // A global service needs no other slot for a deleted task: the slot is the node.
+    if (previous === undefined || previous.slot === 0) return false;
+    return previous.jobIteration === undefined && isWanted(previous);
+  }
+  const isUpdating = hasUpdate(service) || fallbackRevisionOf(service) !== undefined;
+  if (previous === undefined) return isUpdating;
+  // The service may have changed while the task was stranded on a node that was down.
+  if (roleOf(previous) === "stranded" && roleOf(row) === "replica") return true;
   // The service may have lost its last task.
-  if (previous !== undefined && isDeferred(row) && !isDeferred(previous)) return true;
-  const hasChanged =
-    previous === undefined ||
+  if (isDeferred(row) && !isDeferred(previous)) return true;
+  return isUpdating && affectsUpdate(row, previous);
+}
+
+/** Whether a field has changed from which an update concludes that it has progressed or failed. */
+function affectsUpdate(row: Task, previous: Task): boolean {
+  const isCanary = roleOf(row) === "canary";
+  if (isCanary !== (roleOf(previous) === "canary")) return true;
+  if (isCanary && row.status?.err !== previous.status?.err) return true;
+  return (
     stateOf(row) !== stateOf(previous) ||
     isUnhealthy(row) !== isUnhealthy(previous) ||
     row.desiredState !== previous.desiredState ||
     row.wait?.stage !== previous.wait?.stage ||
-    !deepEqual(row.status?.container?.closedPorts, previous.status?.container?.closedPorts) ||
-    (roleOf(row) === "canary") !== (roleOf(previous) === "canary") ||
-    (roleOf(row) === "canary" && row.status?.err !== previous.status?.err);
-  return hasChanged && (hasUpdate(service) || fallbackRevisionOf(service) !== undefined);
+    !deepEqual(row.status?.container?.closedPorts, previous.status?.container?.closedPorts)
+  );
 }
 
 /** Whether a task of a replicated job ended or was deleted, so that the next one may run. */
 function freesJobSlot(row: Task | undefined, previous: Task | undefined): boolean {
   const task = row ?? previous;
-  if (task?.jobIteration === undefined || task.slot === 0) return false;
+  if (task === undefined || !isOfReplicatedJob(task)) return false;
   if (row === undefined) return true;
-  return isTerminal(stateOf(row)) && (previous === undefined || !isTerminal(stateOf(previous)));
+  return hasJustEnded(row, previous);
+}
+
+function hasJustEnded(row: Task, previous: Task | undefined): boolean {
+  const hadEnded = previous !== undefined && isTerminal(stateOf(previous));
+  return isTerminal(stateOf(row)) && !hadEnded;
 }
 
 /**
@@ -223,22 +247,22 @@ function freesJobSlot(row: Task | undefined, previous: Task | undefined): boolea
 function mattersToSlot(view: View, row: Task, previous: Task | undefined): boolean {
   const state = stateOf(row);
   const before = previous === undefined ? undefined : stateOf(previous);
-  if (isTerminal(state)) return before === undefined || !isTerminal(before) || isWanted(row);
+  if (isTerminal(state)) return hasJustEnded(row, previous) || isWanted(row);
   if (affectsConflicts(view, row, previous)) return true;
   if (!isWanted(row)) return false;
-  if (previous !== undefined && (isUnhealthy(row) !== isUnhealthy(previous) || hasPullEnded(row, previous)))
-    return true;
+  if (previous !== undefined && isUnhealthy(row) !== isUnhealthy(previous)) return true;
+  if (previous !== undefined && hasPullEnded(row, previous)) return true;
   // A starting task has reported news, such as a closed port.
   if (state === TaskState.STARTING && row.status !== previous?.status && before === state) return true;
   const placedNow = row.nodeId !== "" && previous?.nodeId !== row.nodeId;
   const allocatedNow = before === TaskState.NEW && state !== TaskState.NEW;
   const preparedNow = state === TaskState.READY && before !== state;
   const waitsNow = row.wait?.stage !== previous?.wait?.stage;
-  if (row.desiredState === TaskState.READY)
-    return (
-      previous === undefined ||
-      ((placedNow || allocatedNow || preparedNow || waitsNow) && hasOtherWantedTask(view, row))
-    );
+  if (row.desiredState === TaskState.READY) {
+    if (previous === undefined) return true;
+    const hasAdvanced = placedNow || allocatedNow || preparedNow || waitsNow;
+    return hasAdvanced && hasOtherWantedTask(view, row);
+  }
   // The task it replaces, or one that was to replace it, may have waited for this. Or its restart delay must be reset
   // later.
   if (state === TaskState.RUNNING && before !== TaskState.RUNNING)
@@ -246,13 +270,14 @@ function mattersToSlot(view: View, row: Task, previous: Task | undefined): boole
   return placedNow && evictsTasks(view.table("node").get(row.nodeId));
 }
 
-/** Whether a candidate has come closer to its image. A later try may get there after the update has ended. */
+/** Whether a replacement has come closer to having its image. A later try may get there after the update has ended. */
 function advancesHandover(view: View, row: Task | undefined, previous: Task | undefined): boolean {
   if (row === undefined || previous === undefined) return false;
   if (hasPullEnded(row, previous)) return true;
   if (row.desiredState !== TaskState.READY || !row.earlierFailures) return false;
   const isPrepared = stateOf(row) === TaskState.READY && stateOf(previous) !== TaskState.READY;
-  return (isPrepared || row.wait?.stage !== previous.wait?.stage) && hasOtherWantedTask(view, row);
+  const hasAdvanced = isPrepared || row.wait?.stage !== previous.wait?.stage;
+  return hasAdvanced && hasOtherWantedTask(view, row);
 }
 
 /** Whether the task's node has reported the end of a pull for the task's replacement. */
@@ -286,7 +311,8 @@ function evictsTasks(node: Node | undefined): boolean {
 /** Whether the node has begun to evict its tasks, or now does so for another reason or with another timeout. */
 function changesEviction(row: Node | undefined, previous: Node | undefined): boolean {
   if (row === undefined) return true;
-  return evictsTasks(row) && (previous === undefined || !sameEvictionState(row, previous));
+  if (!evictsTasks(row)) return false;
+  return previous === undefined || !sameEvictionState(row, previous);
 }
 
 function sameEvictionState(a: Node, b: Node): boolean {

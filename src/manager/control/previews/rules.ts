@@ -52,7 +52,7 @@ export function checkPreviewSpec(view: View, spec: ServiceSpec, before?: Service
     ...(spec.task?.container?.mounts ?? []).flatMap(
       (mount) => mountFault(mount, spec, stack) ?? foreignDataFault(view, mount) ?? [],
     ),
-    // The row would go with the preview.
+    // The access rule would be deleted with the preview.
     ...routesOf(routed).flatMap((route) => {
       const row = view.table("protection").get(routeKey(route));
       return row && row.stack !== stack
@@ -70,7 +70,8 @@ export function checkPreviewSpec(view: View, spec: ServiceSpec, before?: Service
 function foreignDataFault(view: View, { type, source }: Mount): string | undefined {
   if (type !== MountType.BIND || !isDataSource(source)) return undefined;
   // A service that mounts the whole host does not make every path its data.
-  const overlaps = (path: string) => path !== "/" && (isWithin(source, path) || isWithin(path, source));
+  const isNested = (path: string) => isWithin(source, path) || isWithin(path, source);
+  const overlaps = (path: string) => path !== "/" && isNested(path);
   const writer = [...view.table("service").all()].find((service) =>
     writtenDataOf(specOf(view, service), service.id).some(({ id }) => overlaps(id)),
   );
@@ -84,7 +85,9 @@ function mountFault(mount: Mount, spec: ServiceSpec, stack: string): string | un
   if (type !== MountType.VOLUME) return undefined;
   if (!isPlainVolume(volume?.driver?.name ?? "", volume?.driver?.options ?? {}))
     return `mount a volume with a driver or driver options at ${mount.target}, because other stacks may use the same data`;
-  if (source === "" || (patternOf(source, spec).head.startsWith(`${stack}_`) && stackIn(volume?.labels) === stack))
-    return undefined;
+  const isAnonymous = source === "";
+  if (isAnonymous) return undefined;
+  const hasPrefix = patternOf(source, spec).head.startsWith(`${stack}_`);
+  if (hasPrefix && stackIn(volume?.labels) === stack) return undefined;
   return `mount the volume ${source}: its volumes must have the stack's label and prefix, so omit "name" and "external"`;
 }

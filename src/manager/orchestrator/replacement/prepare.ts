@@ -22,6 +22,7 @@ import {
 import { isSlotStartFirst } from "./order.ts";
 import { type RuleDecision, stop, wait } from "./rule-decision.ts";
 
+/** The two tasks of a stop-first replacement. The candidate is *delayed*: its desired state is READY. */
 export interface Handover {
   readonly old: Task;
   readonly candidate: Task;
@@ -30,31 +31,32 @@ export interface Handover {
 /** The task of a stop-first slot that must be replaced, and that runs until its candidate is prepared. */
 export function outgoingIn(context: ServiceContext, slot: readonly Task[]): Task | undefined {
   if (context.isDryRun || isJob(context.spec)) return undefined;
-  const old = slot.find(
-    (task) =>
-      isServing(task) && !isUnreachable(context, task) && (isTaskDirty(context, task) || !mayStay(context, task)),
-  );
+  const mustBeReplaced = (task: Task): boolean => isTaskDirty(context, task) || !mayStay(context, task);
+  const old = slot.find((task) => isServing(task) && !isUnreachable(context, task) && mustBeReplaced(task));
   return old && !isSlotStartFirst(context, slot) ? old : undefined;
 }
 
 /** The old task and its delayed candidate. A candidate that has failed is part of it until its next try. */
 export function handoverIn(context: ServiceContext, slot: readonly Task[]): Handover | undefined {
   const delayed = slot.filter((task) => task.desiredState === TaskState.READY && roleOf(task) === "replica");
-  // The sidecar of a new pod replaces no task of the old pod.
+  // A sidecar's task replaces only one that has the same owner task.
   const hasCandidate = (task: Task): boolean =>
     !context.group?.followsOwner || delayed.some(({ ownerTaskId }) => ownerTaskId === task.ownerTaskId);
-  const old = delayed.length > 0 ? outgoingIn(context, slot.filter(hasCandidate)) : undefined;
-  // While an update is paused, a drain makes candidates of the old revision.
-  const candidate =
-    old && delayed.find((task) => mayStay(context, task) && !(isTaskDirty(context, task) && mayStay(context, old)));
-  return old && candidate && { old, candidate };
+  if (delayed.length === 0) return undefined;
+  const old = outgoingIn(context, slot.filter(hasCandidate));
+  if (old === undefined) return undefined;
+  // While an update is paused, a drain makes candidates of the old revision. No other candidate may be outdated.
+  const hasRightRevision = (task: Task): boolean => !isTaskDirty(context, task) || !mayStay(context, old);
+  const candidate = delayed.find((task) => mayStay(context, task) && hasRightRevision(task));
+  return candidate && { old, candidate };
 }
 
 export function decideHandover(context: ServiceContext, _task: Task, slot: readonly Task[]): RuleDecision {
   const handover = handoverIn(context, slot);
   if (handover === undefined) return wait;
   const waiting = awaitCandidate(context, handover);
-  if (waiting || waitsForUpdater(context, handover)) return waiting ?? wait;
+  if (waiting) return waiting;
+  if (waitsForUpdater(context, handover)) return wait;
   return stop(...readSlot(slot).replicas.filter((task) => task !== handover.candidate));
 }
 
@@ -70,16 +72,19 @@ export function isRetry({ candidate }: Handover): boolean {
 
 /** Only the updater knows how many other slots are down, so it stops the old tasks of an update. */
 function waitsForUpdater(context: ServiceContext, handover: Handover): boolean {
-  return mayStay(context, handover.old) && (isUpdating(context.service) || isRetry(handover));
+  const belongsToUpdate = isUpdating(context.service) || isRetry(handover);
+  return belongsToUpdate && mayStay(context, handover.old);
 }
 
 /** Undefined: the candidate is as far as it can get while the old task runs. */
 function awaitCandidate(context: ServiceContext, handover: Handover): RuleDecision | undefined {
   const { old, candidate } = handover;
-  if (isUnreachable(context, candidate) || (lacksNode(candidate) && context.awaitsCopy(old))) return wait;
+  if (isUnreachable(context, candidate)) return wait;
+  if (lacksNode(candidate) && context.awaitsCopy(old)) return wait;
   // No update goes on without addresses. A drain does, and frees an address.
   const isUnaddressed = candidate.wait?.stage === WaitStage.ALLOCATOR && !mayStay(context, old);
-  if ((lacksNode(candidate) || isUnaddressed) && !needsDirectory(context, old)) return awaitPull(context, handover);
+  const needsOldResources = lacksNode(candidate) || isUnaddressed;
+  if (needsOldResources && !needsDirectory(context, old)) return awaitPull(context, handover);
   // A restore point that cannot be taken stops no running task either.
   return stateOf(candidate) === TaskState.READY && candidate.startHold !== "preparing" ? undefined : wait;
 }
