@@ -33,6 +33,6 @@ function labelBlocks(labels: readonly Label[]): readonly string[] {
 
 function rowOf(label: Label): readonly string[] {
   const modes = label.modes?.map((mode) => code(mode.replace("Job", "-job")));
-  const meaning = modes ? `${label.help}. Only in mode ${modes.join(" or ")}.` : label.help;
+  const meaning = modes ? `${label.help}. Modes: ${modes.join(", ")}.` : label.help;
   return [code(label.name), code(`--${label.flag}`), meaning, label.values, label.default];
 }
