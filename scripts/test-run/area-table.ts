@@ -108,7 +108,8 @@ export const areas: Readonly<Record<string, Area>> = {
   },
   // One file, which waits for each failover.
   postgres: { sources: ["docs/guides/postgres.md", "examples/postgres/"], tests: ["manual/postgres"], isLarge: true },
-  pools: { names: ["pools"], tests: ["volumes/pool"] },
+  pools: { names: ["pools", "pool-names"], tests: ["volumes/pool"] },
+  standby: { names: ["standby", "standbys"], tests: ["volumes/standby"] },
   // One file, which emulates a machine.
   "pools-kernel": { sources: ["src/worker/volumes/pools/host/image.ts"], tests: ["install/old-kernel."] },
   previews: { names: ["previews"], sources: ["examples/git/"], tests: ["previews/"] },
@@ -139,7 +140,7 @@ export const areas: Readonly<Record<string, Area>> = {
   },
   volumes: {
     names: ["homes", "volumes"],
-    tests: ["volumes/", "!volumes/{validation,writers,matrix.long,pool}"],
+    tests: ["volumes/", "!volumes/{validation,writers,matrix.long,pool,standby}"],
     isLarge: true,
   },
   week: { tests: ["week/"] },

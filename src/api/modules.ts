@@ -262,6 +262,9 @@ export interface LeaderParts {
   };
   readonly nodePaths: { list(node: Node): Promise<readonly NodePath[]> };
   readonly mover: VolumeMoves;
+  readonly standbys: {
+    ofVolume(name: string): { readonly nodeId: string; readonly ageMs?: number | undefined } | undefined;
+  };
   readonly provisionalHomes: { update(): Promise<void> };
   readonly archives: VolumeArchives;
   readonly recovery: BackupRestores;

@@ -447,6 +447,8 @@ export interface Engine {
   removeVolume(name: string, signal: AbortSignal): Promise<void>;
   /** Sets the existing volumes that `owner` protects from the engine's other clients. `removeVolume` still works. */
   protectVolumes?(owner: string, names: readonly string[], signal: AbortSignal): Promise<void>;
+  /** Sets the images that are protected from `docker image prune`. */
+  protectImages?(images: readonly string[], signal: AbortSignal): Promise<void>;
   /** Makes a network of this host and returns its id. AlreadyExists when the name is taken. */
   createNetwork(config: CreateNetwork, signal: AbortSignal): Promise<string>;
   /** A missing network is not an error; a network with running containers is refused. */

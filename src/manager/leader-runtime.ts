@@ -66,6 +66,7 @@ import {
 } from "./usage/index.ts";
 import { Mover } from "./volumes/mover/index.ts";
 import { PoolLoop } from "./volumes/pools/index.ts";
+import { StandbyLoop } from "./volumes/standby/index.ts";
 import { Archives, Copier, TransferJobs } from "./volumes/transfer/index.ts";
 import { VolumeMeter, WarningLoop } from "./warnings/index.ts";
 import { ZoneAssigner } from "./zones/index.ts";
@@ -111,6 +112,7 @@ export class LeaderRuntime {
   readonly transfers: TransferJobs;
   readonly copier: Copier;
   readonly mover: Mover;
+  readonly standbys: StandbyLoop;
   readonly provisionalHomes: ProvisionalHomes;
   readonly archives: Archives;
   readonly keptBackups: KeptBackups;
@@ -215,6 +217,7 @@ export class LeaderRuntime {
       evaluate: () => releaseEvaluator(control, modules.clock.now()),
       problems,
     });
+    this.standbys = new StandbyLoop(featureOf("mover"));
     this.recovery = new Recovery(featureOf("backups"));
     this.claimCheck = new ClaimCheck(featureOf("backups"));
     this.backups = new BackupLoop({ ...featureOf("backups"), claimCheck: this.claimCheck });
@@ -235,6 +238,7 @@ export class LeaderRuntime {
       enforcer: new Enforcer(featureOf("enforcer")),
       mover: this.mover,
       pools: new PoolLoop({ ...featureOf("mover"), moves: this.mover }),
+      standbys: this.standbys,
       backups: this.backups,
       claimCheck: this.claimCheck,
       rebalancer: new Rebalancer(featureOf("rebalancer")),

@@ -240,6 +240,7 @@ export * from "./volumes/left-behind.ts";
 export { validateMount } from "./volumes/mounts.ts";
 export type { VolumeMoves } from "./volumes/moves.ts";
 export { onlyCopiesRefusal, onlyCopiesText } from "./volumes/only-copies.ts";
+export * from "./volumes/pool-names.ts";
 export { isDataSource, type PathRole, type ProjectLayout, pathRoleOf, sourceRoleOf } from "./volumes/roles.ts";
 export * from "./volumes/unnamed.ts";
 export * from "./volumes/uses.ts";

@@ -22,6 +22,8 @@ export const firstLevels = {
   erasesStacks: 11,
   /** It reads the logs of removed services with those of their successor. @compat 0.10 */
   readsNamesakes: 11,
+  /** It receives the snapshots of pools. @compat 0.10 */
+  keepsStandbys: 11,
 } as const satisfies Readonly<Record<string, number>>;
 
 export type AgentFeature = keyof typeof firstLevels;

@@ -247,6 +247,7 @@ export class Worker {
       ...modules,
       nodeId: options.nodeId,
       loader,
+      projectFiles,
       poolMover,
       quiesced: this.#tasks.quiesced,
     });

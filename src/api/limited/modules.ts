@@ -127,9 +127,10 @@ export function needsAllStacks(): SwarmError {
 
 /** A part that is `passed` takes only ids that its caller has found in the limited view. */
 function limitedParts(parts: Partial<LeaderParts>, sight: Sight, view: View): Partial<LeaderParts> {
-  const { volumes, backups, mover, logs, usage, pastUsage, monthlyUsage } = parts;
+  const { volumes, backups, standbys, mover, logs, usage, pastUsage, monthlyUsage } = parts;
   return allowing(parts, ["accessLogs", "nodePaths"], {
     ...(backups && { backups: allowing(backups, ["progressOf"]) }),
+    ...(standbys && { standbys: allowing(standbys, ["ofVolume"]) }),
     ...(volumes && {
       volumes: allowing(volumes, [], {
         list: async (query) =>

@@ -1,6 +1,7 @@
 // Asks the nodes for their copies, and removes copies from nodes and rows.
 
 import {
+  encodeVolumeNode,
   isReachable,
   type SwarmVolume,
   type SwarmVolumeCopy,
@@ -80,8 +81,14 @@ export async function survey(call: LeaderCall, { names, measure }: SurveyRequest
   ];
   const shown = (copy: SwarmVolumeCopy): SwarmVolumeCopy =>
     seesLabelled(call.rights, copy.Labels) ? copy : { ...copy, Options: redactOptions(copy.Options) };
+  const withStandby = (name: string): Pick<SwarmVolume, "Standby"> => {
+    const { nodeId, ageMs } = call.shared.modules.node.leading()?.standbys?.ofVolume(name) ?? {};
+    if (!nodeId) return {};
+    const age = ageMs !== undefined && { Age: Math.round(ageMs / 1_000) };
+    return { Standby: { Node: encodeVolumeNode(nodeId, view.table("node"), ""), ...age } };
+  };
   return {
-    Volumes: found.map((volume) => ({ ...volume, Copies: volume.Copies.map(shown) })),
+    Volumes: found.map((volume) => ({ ...volume, Copies: volume.Copies.map(shown), ...withStandby(volume.Name) })),
     Warnings: [...new Set([...named, ...bound].flatMap(nodeWarning))],
   };
 }

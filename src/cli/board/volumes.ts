@@ -1,6 +1,6 @@
 // Derives the state of each volume that the dashboards show, and describes its changes as events.
 
-import type { VolumeOverview } from "../../docker/index.ts";
+import type { SwarmVolume, VolumeOverview } from "../../docker/index.ts";
 import { humanDuration, parseTimeMs } from "../words.ts";
 import { type Health, severityHealth } from "./board.ts";
 
@@ -15,6 +15,14 @@ export function volumeHealth(volume: VolumeOverview): Health {
 
 export function volumeState({ State, Move }: VolumeOverview): string {
   return State === "moving" ? `moving to ${Move?.To.Hostname}` : State;
+}
+
+/** For example `h2, 4 seconds old`. Empty: the volume has no standby. */
+export function standbyText({ Standby }: Pick<SwarmVolume, "Standby">): string {
+  if (!Standby) return "";
+  const { Node, Age } = Standby;
+  const missing = Node.State === "ready" ? "copying" : Node.State;
+  return `${Node.Hostname}, ${Age === undefined ? missing : `${humanDuration(Math.max(1, Age) * 1_000).toLowerCase()} old`}`;
 }
 
 /** The age of the last backup. Empty: the swarm has no backup target. */

@@ -100,6 +100,8 @@ export class Routes {
         return sendJson(response, taskUsageOf(feed.board, id));
       case "GET releases":
         return sendJson(response, await releasesOf(client, params.getAll("stack")));
+      case "GET standbys":
+        return sendJson(response, await client.get("/skep/v1/volumes"));
       case "GET volumes":
         return sendJson(response, await client.get("/skep/v1/volumes", { query: { size: true } }));
       case "GET networks":

@@ -65,6 +65,12 @@ export interface VolumeProblem {
 export interface SwarmVolume extends VolumeRecord {
   /** The home's copy comes first. */
   readonly Copies: readonly SwarmVolumeCopy[];
+  /** Present: another node keeps a copy of the volume's pool. */
+  readonly Standby?: {
+    readonly Node: VolumeNode;
+    /** The seconds since the copy last equalled the home's data. Absent: it is incomplete, or its node is away. */
+    readonly Age?: number;
+  };
 }
 
 export interface VolumeNode {

@@ -41,6 +41,7 @@ import { path, type Query } from "./http.ts";
 import { hasImage, imageStoreOf, imageUsersOf, isRetagged, pullImage } from "./image-calls.ts";
 import { ImageInspector } from "./image-inspector.ts";
 import { withShortImageMounts } from "./image-mounts.ts";
+import { protectImages } from "./image-protection.ts";
 import type { ImageUsers } from "./image-user.ts";
 import { items, object, parseListing, text } from "./json.ts";
 import { jsonValues } from "./json-stream.ts";
@@ -106,6 +107,7 @@ export class DockerEngine implements Engine {
   readonly createVolume: Engine["createVolume"] = (...args) => createVolume(this.#api, ...args);
   readonly removeVolume: Engine["removeVolume"] = (...args) => removeVolume(this.#api, ...args);
   readonly protectVolumes: NonNullable<Engine["protectVolumes"]> = (...args) => protectVolumes(this.#api, ...args);
+  readonly protectImages: NonNullable<Engine["protectImages"]> = (...args) => protectImages(this.#api, ...args);
 
   readonly networks: Engine["networks"] = (...args) => listNetworks(this.#api, ...args);
   readonly createNetwork: Engine["createNetwork"] = (...args) => createNetwork(this.#api, ...args);

@@ -12,20 +12,17 @@ import type {
   UsualCleanup,
 } from "../../gen/skep/v1/backup_record.ts";
 import type { FileAges } from "../../gen/skep/v1/transfer.ts";
-import { manyFiles } from "../../model/index.ts";
+import { lossBytesMin, lossSurvivorsMax, manyFiles } from "../../model/index.ts";
 
 /** @limit Backups: period in which an accepted data loss can recur without an alert */
 const cleanupMs = 35 * 86_400_000;
-/** Smaller data halves by chance. */
-const bytesMin = { files: 64 * 1024, dump: 512 };
-/** A few files survive a loss, for example hidden files under `rm *`. */
-const survivorsMax = 4;
+const bytesMin = { files: lossBytesMin, dump: 512 };
 
 export type Contents = Omit<SnapshotContents, "generation">;
 
 /** Sums up what a node has found. `ages` is absent for a dump. */
 export function contentsOf(bytes: number, ages?: FileAges): Contents {
-  const isRewritten = ages !== undefined && ages.older <= survivorsMax;
+  const isRewritten = ages !== undefined && ages.older <= lossSurvivorsMax;
   return { bytes, hasManyFiles: (ages?.all ?? 0) >= manyFiles, isRewritten };
 }
 

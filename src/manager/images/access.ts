@@ -9,7 +9,15 @@ import {
   satisfiesAll,
   sentFilesOf,
 } from "../../model/index.ts";
-import { claimedFilesOf, imageIdsOf, revisionId, specOf, taskSpecOf, type View } from "../../store/index.ts";
+import {
+  claimedFilesOf,
+  imageIdsOf,
+  revisionId,
+  specOf,
+  standbySpecsOf,
+  taskSpecOf,
+  type View,
+} from "../../store/index.ts";
 
 /** The images of its tasks, of their services' updates, and of the tasks that follow a volume to it. */
 export function mayReadImage(view: View, nodeId: string, imageId: string): boolean {
@@ -24,6 +32,7 @@ export function mayReadImage(view: View, nodeId: string, imageId: string): boole
   return (
     hasTask(nodeId) ||
     [...view.table("volume").all()].some(({ home, move }) => move?.to === nodeId && hasTask(home)) ||
+    standsByWith(view, nodeId, imageId) ||
     claimsFiles(view, nodeId, imageId) ||
     mayLoadDumpWith(view, nodeId, imageId) ||
     syncsOtherVersion(view, nodeId, imageId)
@@ -35,6 +44,16 @@ export function otherVersionsOf(view: View, imageId: string): string[] {
   const versions = [...view.table("image").by("repository", imageId.split("@", 1)[0] ?? "")].filter(holdsSentFiles);
   if (!versions.some(({ id }) => id === imageId)) return [];
   return versions.flatMap(({ id, isReady, holders }) => (id !== imageId && isReady && holders.length > 0 ? id : []));
+}
+
+/** A standby keeps the images and project files of the tasks that would follow the data to it. */
+function standsByWith(view: View, nodeId: string, imageId: string): boolean {
+  return [...view.table("standby").by("node", nodeId)].some((row) =>
+    standbySpecsOf(view, row).some(
+      (spec) =>
+        imageIdsOf(spec).includes(imageId) || claimedFilesOf(view, spec).some(({ version }) => version === imageId),
+    ),
+  );
 }
 
 /** The last deploy may have sent newer files to a task's directory through another service. */

@@ -11,3 +11,7 @@ export function continuesBackups({ source }: BackupRecord, { home, copy }: Pick<
 
 /** Programs with fewer files, such as Redis and SQLite, write all of them each day. */
 export const manyFiles = 20;
+/** Smaller data halves by chance. */
+export const lossBytesMin = 64 * 1024;
+/** A few files survive a loss, for example hidden files under `rm *`. */
+export const lossSurvivorsMax = 4;

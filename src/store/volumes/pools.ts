@@ -10,6 +10,7 @@ import {
   dataUsesOf,
   isJob,
   isKeptMount,
+  poolFamily,
   shownSlot,
   snapshotsLabel,
   stackOf,
@@ -30,6 +31,8 @@ export interface PoolPlan {
   readonly pool: string | undefined;
   /** Why it cannot move in. */
   readonly obstacle: string | undefined;
+  /** A service of its group asks for a copy on another node. */
+  readonly wantsStandby: boolean;
 }
 
 /** Plans the data that is in a pool, or belongs in one. It reads every service. */
@@ -38,7 +41,10 @@ export function poolPlansOf(view: View): readonly PoolPlan[] {
   const rows = [...view.table("volume").all()].filter(({ id }) => hasFirmHome(view, id));
   const groupOf = backupGroupsOf(view, rows, writersOf);
   return [...Map.groupBy(rows, ({ id }) => groupOf(id))].flatMap(([group, members]) => {
-    const [wanted] = members.flatMap((row) => writersOf(row).flatMap((each) => poolOfService(view, each) ?? [])).sort();
+    const services = members.flatMap(writersOf);
+    const [family] = services.flatMap((each) => poolOfService(view, each) ?? []).sort();
+    const wanted = family && poolAmong(members, family);
+    const wantsStandby = services.some((each) => labelledWith(view, each, hasStandbyLabel).length > 0);
     return members.flatMap((row) => {
       if (wanted === undefined && row.pool === undefined) return [];
       const writers = writersOf(row);
@@ -49,7 +55,7 @@ export function poolPlansOf(view: View): readonly PoolPlan[] {
         dataUsesOf(spec).some(({ id, mount }) => id === row.id && isKeptMount(mount)),
       );
       const obstacle = pool && isUnnamed ? "it is an anonymous volume: mount it by its name" : undefined;
-      return { row, group, writers, pool, obstacle };
+      return { row, group, writers, pool, obstacle, wantsStandby };
     });
   });
 }
@@ -58,10 +64,14 @@ export function poolPlansOf(view: View): readonly PoolPlan[] {
 export function poolsOfTask(view: View, task: Task, spec: ServiceSpec): Readonly<Record<string, string>> {
   const service = view.table("service").get(task.serviceId);
   const own = service && poolOfService(view, service);
-  const entries = (own ? writtenDataOf(spec, task.serviceId, shownSlot(task)) : []).flatMap(({ id, mount }) => {
+  const data = own ? writtenDataOf(spec, task.serviceId, shownSlot(task)) : [];
+  const rows = data.flatMap(({ id }) => view.table("volume").get(id) ?? []).filter(({ home }) => home === task.nodeId);
+  const entries = data.flatMap(({ id, mount }) => {
     const row = view.table("volume").get(id);
     const isHome = row?.home === task.nodeId && hasFirmHome(view, id);
-    return own && isHome && !isKeptMount(mount) ? [[id, row.pool?.name ?? own] as const] : [];
+    return own && isHome && !isKeptMount(mount)
+      ? [[id, poolAmong(rows, poolFamily(row.pool?.name ?? own))] as const]
+      : [];
   });
   return Object.fromEntries(entries);
 }
@@ -75,10 +85,25 @@ export function hasPoolLabel(spec: ServiceSpec): boolean {
   return (snapshotsLabel.of(spec) ?? "off") !== "off";
 }
 
+export function hasStandbyLabel(spec: ServiceSpec): boolean {
+  return hasPoolLabel(spec) && snapshotsLabel.of(spec) !== "local";
+}
+
+/** A node may have several pools of a stack. Data joins the one that the rest of its group is in. */
+function poolAmong(rows: readonly Volume[], family: string): string {
+  const names = rows.flatMap((row) => (isInPool(row) && row.pool ? row.pool.name : []));
+  return names.filter((name) => poolFamily(name) === family).sort()[0] ?? family;
+}
+
 function poolOfService(view: View, service: Service): string | undefined {
-  const members = isGrouped(view, specOf(view, service)) ? groupServicesOf(view, service.id) : [{ service }];
-  const labelled = members.map((each) => each.service).filter((each) => hasPoolLabel(specOf(view, each)));
+  const labelled = labelledWith(view, service, hasPoolLabel);
   return labelled.map((each) => stackOf(specOf(view, each)) ?? `service.${each.name}`).sort()[0];
+}
+
+/** Those among the service and the other members of its placement group that have the label. */
+function labelledWith(view: View, service: Service, hasLabel: (spec: ServiceSpec) => boolean): readonly Service[] {
+  const members = isGrouped(view, specOf(view, service)) ? groupServicesOf(view, service.id) : [{ service }];
+  return members.map((each) => each.service).filter((each) => hasLabel(specOf(view, each)));
 }
 
 /** Whether any deploy may take a restore point. */

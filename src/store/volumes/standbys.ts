@@ -1,12 +1,32 @@
 // Looks up and changes the rows of standbys. Pure.
 
+import type { ServiceSpec } from "../../gen/skep/v1/specs.ts";
 import type { Standby } from "../../gen/skep/v1/standby.ts";
 import type { Volume } from "../../gen/skep/v1/volume.ts";
+import { isGlobal } from "../../model/index.ts";
+import { groupServicesOf } from "../groups/members.ts";
+import { specOf } from "../joins.ts";
 import type { View } from "../view.ts";
+import { dataUserForSpec, homedVolumesOf, slotsWithData } from "./homes.ts";
+import { possibleUsersOf } from "./users.ts";
 
 /** The standby that has the data of the row's present home. */
 export function standbyOf(view: View, { id, home }: Volume): Standby | undefined {
   return [...view.table("standby").by("home", home)].find(({ volumes }) => volumes.includes(id));
+}
+
+/** The specs of the services that would follow the row's data to its standby, with the rest of their groups. */
+export function standbySpecsOf(view: View, { volumes }: Standby): readonly ServiceSpec[] {
+  const users = volumes
+    .flatMap((id) => possibleUsersOf(view, id))
+    .filter((service) =>
+      slotsWithData(view, service).some((slot) => {
+        const user = dataUserForSpec(view, { serviceId: service.id, slot }, specOf(view, service));
+        return homedVolumesOf(view, user).some(({ id }) => volumes.includes(id));
+      }),
+    );
+  const members = users.flatMap((user) => [user, ...groupServicesOf(view, user.id).map(({ service }) => service)]);
+  return [...new Set(members)].map((service) => specOf(view, service)).filter((spec) => !isGlobal(spec));
 }
 
 /** Gives the row other nodes. A node that loses its role keeps its snapshots until the new standby is complete. */

@@ -35,10 +35,21 @@ export interface TaskSync extends Pick<SyncRequest, "onlyIf"> {
   readonly isFirstStart?: boolean;
 }
 
+interface ContainerUser {
+  readonly image: string;
+  readonly user?: string | undefined;
+}
+
+interface TaskUser {
+  readonly id: string;
+  readonly spec?: { readonly container?: ContainerUser | undefined } | undefined;
+}
+
 export class ProjectFiles {
   readonly claims = new Claims();
   readonly #modules: FilesModules;
   readonly #leases = new Set<() => readonly string[]>();
+  #userChecks = 0;
 
   constructor(modules: FilesModules) {
     this.#modules = modules;
@@ -50,8 +61,21 @@ export class ProjectFiles {
     return this.#lease(() => [...imageIdsOf(task.assignment), ...task.assignment.files.map(({ version }) => version)]);
   }
 
+  /** Keeps these copies on the node, also without a task. */
+  keep(ids: () => readonly string[]): void {
+    this.#lease(ids);
+  }
+
+  /** Fetches files for a task that may come. With its container, they are the read-only copies that it would mount. */
+  async fetch(ids: readonly string[], container: ContainerUser | undefined, signal: AbortSignal): Promise<void> {
+    const check = { id: `standby-${++this.#userChecks}`, spec: { container } };
+    const owner = container && (await this.ownerOf(check, signal));
+    await mapAtMost(ids, downloadsAtOnce, (id) => this.#modules.copies.provide(id, owner, signal));
+    await this.#modules.copies.keepOnly(() => [...this.#leases].flatMap((each) => each()));
+  }
+
   /** The user that the task runs as. NotFound: its image must be pulled first. */
-  async ownerOf({ id, spec }: TaskAssignment, signal: AbortSignal, hasContainer = false): Promise<Owner> {
+  async ownerOf({ id, spec }: TaskUser, signal: AbortSignal, hasContainer = false): Promise<Owner> {
     const { image = "", user = "" } = spec?.container ?? {};
     const query = { image, user, name: `skep-user-check.${id}`, hasContainer };
     const ids = await this.#modules.engine.resolveUser?.(query, signal);

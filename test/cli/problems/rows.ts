@@ -20,6 +20,7 @@ import {
 import { Project } from "../../../src/gen/skep/v1/projects.ts";
 import { Protection } from "../../../src/gen/skep/v1/protection.ts";
 import { type DeepPartial, MountType } from "../../../src/gen/skep/v1/specs.ts";
+import { Standby } from "../../../src/gen/skep/v1/standby.ts";
 import { HomeCopyState, Volume } from "../../../src/gen/skep/v1/volume.ts";
 import type { ManagerStatus } from "../../../src/manager/control/index.ts";
 import type { problemKinds } from "../../../src/manager/insight/index.ts";
@@ -319,6 +320,14 @@ export const rows = {
   "volume-pool": {
     says: "needs attention, because the pool shop is running out of space.",
     cause: (scene) => putData(scene, { pool: { name: "shop", fault: "the pool shop is running out of space" } }),
+  },
+  "volume-standby": {
+    says: "The volume data on h2 has no standby: the swarm has no other node.",
+    cause(scene) {
+      putData(scene, {});
+      const row = { id: "standby", home: workerId, volumes: ["data"], fault: "the swarm has no other node" };
+      scene.tx.put("standby", Standby.fromPartial(row));
+    },
   },
   "volume-anonymous": {
     says: "/data/sub",

@@ -45,7 +45,7 @@ export class PooledProject {
     return (stdout + stderr).trim();
   }
 
-  async write(snapshots: "off" | "local", app: object = {}, others: object = {}): Promise<void> {
+  async write(snapshots: "off" | "local" | "standby", app: object = {}, others: object = {}): Promise<void> {
     const deploy = { labels: { "skep.snapshots": snapshots }, update_config: { monitor: "1ms" } };
     const volumes = ["rows:/d", "./files:/www"];
     const services = {

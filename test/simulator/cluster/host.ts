@@ -23,6 +23,7 @@ import {
 import type { RebootRequest } from "../../../src/worker/reboot-watch.ts";
 import type { SimDisk } from "../disk.ts";
 import { OwnClock } from "../own-clock.ts";
+import type { SimPools } from "../pools.ts";
 import { SimProgram } from "../program.ts";
 import { SimConnector } from "./connector.ts";
 import type { VolumeDisk } from "./data/disk.ts";
@@ -72,6 +73,8 @@ export class SimHost {
   load: HostUsage | undefined;
   /** The bind directories. A daemon sees them only if this is set when it starts. */
   files: HostFiles | undefined;
+  /** A daemon has pools only if this is set when it starts. */
+  pools: SimPools | undefined;
   /** Replaces some of the ways in which the next daemon changes volumes. */
   volumeFiles: Partial<VolumeFiles> = {};
   /** Present: the host reports missing data as a loss, even without a simulated volume disk. */
@@ -442,6 +445,7 @@ export class SimHost {
         ...(disk && { marks: disk.marks, files: disk.files }),
         ...(this.files && { files: this.files }),
         ...(this.marks && { marks: this.marks }),
+        ...(this.pools && { pools: this.pools.seenBy(program) }),
         ...this.projectFiles,
         ...(this.logDisk && { logDirectory: { disk: this.logDisk, path: "logs" } }),
         ...(this.logDisk && { retainedLogDirectory: { disk: this.logDisk.mount(), path: "retained" } }),

@@ -22,7 +22,7 @@ export const inspect = verb({
     };
     // A template may ask for a part that is absent.
     const typed = (volume: SwarmVolume) =>
-      new GoStruct("SwarmVolume", { Home: null, Move: null, Failure: null, Warning: null, ...volume });
+      new GoStruct("SwarmVolume", { Home: null, Move: null, Failure: null, Warning: null, Standby: null, ...volume });
     await inspectEach({ names: args, format: flags.format, fetch, typed }, io.stdout);
   },
 });

@@ -1,5 +1,6 @@
 // `skep volume ls`: one line for each copy.
 import { type SwarmVolume, type SwarmVolumeCopy, type SwarmVolumeList, stateOfCopy } from "../../../docker/index.ts";
+import { standbyText } from "../../board/volumes.ts";
 import { filtersParam } from "../../client.ts";
 import { noArguments, verb } from "../../command.ts";
 import { toggle } from "../../flags/basic.ts";
@@ -45,6 +46,7 @@ export const ls = verb({
         listing(
           io.now(),
           shown.some(({ copy }) => copy.Pool),
+          shown.some(({ volume }) => volume.Standby),
         ),
         shown,
         { format, quiet },
@@ -77,7 +79,7 @@ function poolText({ Used, Size, KeptUntil }: Pool): string {
   return `${humanSize(Used)} of ${humanSize(Size)}`;
 }
 
-function listing(nowMs: number, hasPools: boolean): Listing<Line> {
+function listing(nowMs: number, hasPools: boolean, hasStandbys: boolean): Listing<Line> {
   return {
     typeName: "*formatter.volumeContext",
     headers: {
@@ -89,13 +91,14 @@ function listing(nowMs: number, hasPools: boolean): Listing<Line> {
       LastWrite: "LAST WRITE",
       Points: "RESTORE POINTS",
       Pool: "POOL",
+      Standby: "STANDBY",
       Users: "USED BY",
       Error: "ERROR",
       Labels: "LABELS",
       Links: "LINKS",
       Mountpoint: "MOUNTPOINT",
     },
-    table: `{{.Driver}}\t{{.Name}}\t{{.Node}}\t{{.State}}\t{{.Size}}\t{{.LastWrite}}\t${hasPools ? "{{.Points}}\t{{.Pool}}\t" : ""}{{.Users}}\t{{.Error}}`,
+    table: `{{.Driver}}\t{{.Name}}\t{{.Node}}\t{{.State}}\t{{.Size}}\t{{.LastWrite}}\t${hasPools ? "{{.Points}}\t{{.Pool}}\t" : ""}${hasStandbys ? "{{.Standby}}\t" : ""}{{.Users}}\t{{.Error}}`,
     raw: "name: {{.Name}}\ndriver: {{.Driver}}\nnode: {{.Node}}\nstate: {{.State}}\nsize: {{.Size}}\n",
     quiet: "{{.Name}}",
     columns: ({ volume, copy }) => ({
@@ -107,6 +110,7 @@ function listing(nowMs: number, hasPools: boolean): Listing<Line> {
       LastWrite: () => lastWriteText(copy, nowMs),
       Points: () => (copy.Pool ? pointsText(copy.Pool) : ""),
       Pool: () => (copy.Pool ? poolText(copy.Pool) : ""),
+      Standby: () => (copy.Role === "home" ? standbyText(volume) : ""),
       Users: () => usersText(volume, copy).join(","),
       Error: () => errorText(volume, copy),
       Labels: () =>

@@ -100,6 +100,8 @@ export const TransferStep = {
   STANDBY_CONFIRM: 74,
   /** STANDBY_DROP - On any node. Deletes the snapshots, and the pool unless it has members. */
   STANDBY_DROP: 75,
+  /** STANDBY_PROVIDE - On the standby. Fetches and keeps the images and project files of the tasks. */
+  STANDBY_PROVIDE: 76,
 } as const;
 
 export type TransferStep = typeof TransferStep[keyof typeof TransferStep];
@@ -143,6 +145,7 @@ export namespace TransferStep {
   export type STANDBY_RECEIVE = typeof TransferStep.STANDBY_RECEIVE;
   export type STANDBY_CONFIRM = typeof TransferStep.STANDBY_CONFIRM;
   export type STANDBY_DROP = typeof TransferStep.STANDBY_DROP;
+  export type STANDBY_PROVIDE = typeof TransferStep.STANDBY_PROVIDE;
 }
 
 export const SendScope = {
@@ -306,10 +309,24 @@ export interface StandbyOrder {
     | undefined;
   /** SNAPSHOT, SEND: the UUID of the newest snapshot that both nodes have. Empty: none. */
   readonly base: string;
-  /** RECEIVE: the space that the home expects the stream to take. */
-  readonly bytes: number;
   /** DROP: the snapshots stay if some are from before a sudden loss. */
   readonly sparesHeld: boolean;
+  /** PROVIDE: what the tasks need. The files are the ids of stored images. */
+  readonly images: readonly NeededImage[];
+  readonly files: readonly string[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** The login is never logged, and never written to a disk. */
+export interface NeededImage {
+  readonly image: string;
+  readonly registryAuth: string;
+  readonly platform?:
+    | string
+    | undefined;
+  /** The task's user, and the project files that it mounts read-only. That user must own their copy. */
+  readonly user?: string | undefined;
+  readonly mountedFiles: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1256,7 +1273,16 @@ export const TransferOrder_ParentsEntry = {
 };
 
 function createBaseStandbyOrder(): StandbyOrder {
-  return { id: "", epoch: 0, pool: "", snapshot: undefined, base: "", bytes: 0, sparesHeld: false };
+  return {
+    id: "",
+    epoch: 0,
+    pool: "",
+    snapshot: undefined,
+    base: "",
+    sparesHeld: false,
+    images: [],
+    files: [],
+  };
 }
 
 export const StandbyOrder = {
@@ -1276,11 +1302,14 @@ export const StandbyOrder = {
     if (message.base !== "") {
       writer.uint32(42).string(message.base);
     }
-    if (message.bytes !== 0) {
-      writer.uint32(48).uint64(message.bytes);
-    }
     if (message.sparesHeld !== false) {
       writer.uint32(56).bool(message.sparesHeld);
+    }
+    for (const v of message.images) {
+      NeededImage.encode(v!, writer.uint32(66).fork()).ldelim();
+    }
+    for (const v of message.files) {
+      writer.uint32(74).string(v!);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1328,19 +1357,26 @@ export const StandbyOrder = {
 
           message.base = reader.string();
           continue;
-        case 6:
-          if (tag !== 48) {
-            break;
-          }
-
-          message.bytes = longToNumber(reader.uint64() as Long);
-          continue;
         case 7:
           if (tag !== 56) {
             break;
           }
 
           message.sparesHeld = reader.bool();
+          continue;
+        case 8:
+          if (tag !== 66) {
+            break;
+          }
+
+          message.images.push(NeededImage.decode(reader, reader.uint32()));
+          continue;
+        case 9:
+          if (tag !== 74) {
+            break;
+          }
+
+          message.files.push(reader.string());
           continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
@@ -1364,8 +1400,100 @@ export const StandbyOrder = {
       ? StandbySnapshot.fromPartial(object.snapshot)
       : undefined;
     message.base = object.base ?? "";
-    message.bytes = object.bytes ?? 0;
     message.sparesHeld = object.sparesHeld ?? false;
+    message.images = object.images?.map((e) => NeededImage.fromPartial(e)) || [];
+    message.files = object.files?.map((e) => e) || [];
+    return message;
+  },
+};
+
+function createBaseNeededImage(): NeededImage {
+  return { image: "", registryAuth: "", platform: undefined, user: undefined, mountedFiles: [] };
+}
+
+export const NeededImage = {
+  encode(message: NeededImage, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.image !== "") {
+      writer.uint32(10).string(message.image);
+    }
+    if (message.registryAuth !== "") {
+      writer.uint32(18).string(message.registryAuth);
+    }
+    if (message.platform !== undefined) {
+      writer.uint32(26).string(message.platform);
+    }
+    if (message.user !== undefined) {
+      writer.uint32(34).string(message.user);
+    }
+    for (const v of message.mountedFiles) {
+      writer.uint32(42).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): NeededImage {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseNeededImage() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.image = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.registryAuth = reader.string();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.platform = reader.string();
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.user = reader.string();
+          continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.mountedFiles.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<NeededImage>): NeededImage {
+    return NeededImage.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<NeededImage>): NeededImage {
+    const message = createBaseNeededImage() as any;
+    copyUnknown(object, message);
+    message.image = object.image ?? "";
+    message.registryAuth = object.registryAuth ?? "";
+    message.platform = object.platform ?? undefined;
+    message.user = object.user ?? undefined;
+    message.mountedFiles = object.mountedFiles?.map((e) => e) || [];
     return message;
   },
 };

@@ -6,6 +6,7 @@ import type { Login } from "../../../gen/skep/v1/login.ts";
 import { type Cluster, NodeState } from "../../../gen/skep/v1/objects.ts";
 import { migrationConflicts, migrationText } from "../../../migration/insight/index.ts";
 import { dataName } from "../../../model/index.ts";
+import { nodeNameById, standbyOf } from "../../../store/index.ts";
 import { credentialKinds } from "../access.ts";
 import { withRestoreAdvice } from "../backups/dead-homes.ts";
 import { swarmBackupKinds, volumeBackupKinds } from "../backups/problems.ts";
@@ -43,6 +44,19 @@ export const volumeKinds = {
   "volume-anonymous": {
     about: "An anonymous volume is mounted inside another volume, so its files are neither moved nor backed up.",
     find: (record) => volumeFinding(record, "anonymous volume", "failure", undefined),
+  },
+  "volume-standby": {
+    about: "A standby has missed three cycles, lacks an image, or has no node on which its tasks could run.",
+    find({ Name, Home }, { view }) {
+      const row = view.table("volume").get(Name);
+      const { fault, volumes = [], nodeId } = (row && standbyOf(view, row)) ?? {};
+      // A pool has one such problem, and a lost home has its own.
+      if (!fault || volumes[0] !== Name || Home?.State !== "ready") return undefined;
+      const subject = `The ${dataName(Name)} on ${Home.Hostname}${volumes.length > 1 ? ", with the rest of its pool," : ""}`;
+      const state = nodeId ? `cannot rely on its standby ${nodeNameById(view, nodeId)}` : "has no standby";
+      const remedy = "remove the cause or add a node, and Skep tries again";
+      return { severity: "warning", message: `${subject} ${state}: ${fault}.`, remedies: [remedy] };
+    },
   },
   "volume-pool": {
     about: "Data cannot move into or out of its pool, or the pool is full or cannot be mounted.",

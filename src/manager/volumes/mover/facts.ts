@@ -38,17 +38,15 @@ export async function askForMoves(
   groups: readonly Group[],
   nodeIds?: readonly string[],
 ): Promise<MoveFacts> {
-  const names = [
-    ...new Set(groups.flatMap((group) => [...group.volumes, ...mountedDirectoriesOf(group)].map(({ id }) => id))),
-  ];
+  const names = namesOf(groups);
   // A directory may be on another disk than the volumes, so its first pass checks the free space.
   const moved = names.filter((id) => !isBindDirectory(id));
   const homes = groups.map(({ home }) => home);
   const [all, measured] = await Promise.all([
-    volumes.list({ names, nodeIds: nodeIds && [...homes, ...nodeIds], asksRoom: true, withinMs: answerMs }),
+    askForRoom(volumes, groups, nodeIds),
     volumes.list({ names: moved, nodeIds: homes, measure: true, marks: [], withinMs: measureMs }),
   ]);
-  const facts = new Map(all.map((answer) => [answer.node.id, answer]));
+  const facts = new Map(all);
   for (const { node, copies } of measured) {
     const known = facts.get(node.id);
     if (copies && known?.copies)
@@ -58,6 +56,24 @@ export async function askForMoves(
       });
   }
   return facts;
+}
+
+/** The same without the size of the data, which takes a walk of all files. */
+export async function askForRoom(
+  volumes: Pick<NodeVolumes, "list">,
+  groups: readonly Group[],
+  targets: readonly string[] | undefined,
+  options: { readonly asksPool?: boolean; readonly withinMs?: number } = {},
+): Promise<MoveFacts> {
+  const nodeIds = targets && [...groups.map(({ home }) => home), ...targets];
+  const all = await volumes.list({ names: namesOf(groups), nodeIds, asksRoom: true, withinMs: answerMs, ...options });
+  return new Map(all.map((answer) => [answer.node.id, answer]));
+}
+
+function namesOf(groups: readonly Group[]): readonly string[] {
+  return [
+    ...new Set(groups.flatMap((group) => [...group.volumes, ...mountedDirectoriesOf(group)].map(({ id }) => id))),
+  ];
 }
 
 /** Why the home cannot send the group; undefined: nothing is known against it. */

@@ -15,7 +15,7 @@
  * move together and target.ts chooses their node; both are pure. The orchestrator stops the tasks and the scheduler
  * delays their replacements, according to store/volumes/moves.ts.
  */
-export { askForMoves, type MoveFacts, noFacts } from "./facts.ts";
+export { askForMoves, askForRoom, type MoveFacts, noFacts, targetBlocker } from "./facts.ts";
 export { type Group, groupToMove, isLive, movesWith, mustLeave } from "./group.ts";
 export { Mover } from "./mover.ts";
 export { nodeBlocker, plannedMove, rankedNodes } from "./target.ts";

@@ -17,11 +17,13 @@ import {
   isUpdating,
   isWanted,
   type NodeVolumes,
+  poolFamily,
   stackOf,
   type VolumeMoves,
 } from "../../../model/index.ts";
 import {
   hasPoolLabel,
+  isInPool,
   LeaderLoop,
   mayWrite,
   type PoolPlan,
@@ -204,7 +206,16 @@ export class PoolLoop extends LeaderLoop<PoolLoopModules> {
 /** Data leaves one pool before it enters another. */
 function moveOf(plan: PoolPlan, copy: VolumeCopy | undefined): Move | undefined {
   const present = copy?.pool?.name ?? "";
-  if (!copy || plan.pool === undefined || plan.pool === present || plan.obstacle || isCopyLost(plan.row))
+  // The node may have chosen another pool of the stack. The next plan knows it.
+  const isUnrecorded = !isInPool(plan.row) && poolFamily(present) === poolFamily(plan.pool ?? "");
+  if (
+    !copy ||
+    plan.pool === undefined ||
+    plan.pool === present ||
+    isUnrecorded ||
+    plan.obstacle ||
+    isCopyLost(plan.row)
+  )
     return undefined;
   return { ...plan, to: present === "" ? plan.pool : "" };
 }

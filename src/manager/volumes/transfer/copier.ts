@@ -19,7 +19,7 @@ import {
 } from "../../../model/index.ts";
 import type { TransferJobs } from "./jobs.ts";
 import type { FieldsOf, Order, TransferKey } from "./orders.ts";
-import { type PipeEnd, Pipes } from "./pipes.ts";
+import { relay } from "./relay.ts";
 
 /** A running task can spoil a pass, for example by shortening a file while it is read. */
 const triesMax = 3;
@@ -178,24 +178,9 @@ export class Copier implements VolumeCopier {
     onBytes: (count: number) => void,
     signal: AbortSignal,
   ): Promise<TransferResult> {
-    const { jobs, clock } = this.#modules;
-    const pipes = new Pipes(clock, signal);
-    const sender: PipeEnd = pipes.open(() => receiver.fromNode, onBytes);
-    const receiver: PipeEnd = pipes.open(() => sender.fromNode);
-    const failures: unknown[] = [];
-    const failed = (error: unknown): undefined => {
-      failures.push(error);
-      pipes.fail(error);
-    };
-    const [sent] = await Promise.all([
-      jobs
-        .run(from, { ...order, volume: directory ?? volume, step: TransferStep.SEND }, pipes.signal, sender)
-        .catch(failed),
-      jobs.run(to, { ...order, step: TransferStep.RECEIVE }, pipes.signal, receiver).catch(failed),
-    ]);
-    pipes.close();
-    if (sent && failures.length === 0) return sent;
-    throw failures.find((error) => isKind(error, "ResourceExhausted")) ?? failures[0];
+    const sender = { nodeId: from, order: { ...order, volume: directory ?? volume, step: TransferStep.SEND } } as const;
+    const receiver = { nodeId: to, order: { ...order, step: TransferStep.RECEIVE } } as const;
+    return (await relay(this.#modules, [sender, receiver], signal, onBytes)).sent;
   }
 
   /** Owners are copied as numbers, so containers would see other owners under another mapping. */

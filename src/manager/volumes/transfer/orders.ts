@@ -52,7 +52,8 @@ export type StandbyStep =
   | TransferStep.STANDBY_SEND
   | TransferStep.STANDBY_RECEIVE
   | TransferStep.STANDBY_CONFIRM
-  | TransferStep.STANDBY_DROP;
+  | TransferStep.STANDBY_DROP
+  | TransferStep.STANDBY_PROVIDE;
 
 export type OrderOf<S extends TransferStep> = Extract<StepOrder, { readonly step: S }>;
 export type FieldsOf<S extends TransferStep> = Omit<OrderOf<S>, "step">;

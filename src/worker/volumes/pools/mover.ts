@@ -3,7 +3,7 @@
 import { messageOf, SwarmError } from "../../../base/index.ts";
 import type { ContainerSummary, EngineVolume } from "../../../engine/index.ts";
 import type { PoolStatus } from "../../../gen/skep/v1/copies.ts";
-import { dataName, isBindDirectory, isWithin, pathsOverlap } from "../../../model/index.ts";
+import { dataName, isBindDirectory, isWithin, pathsOverlap, poolFamily } from "../../../model/index.ts";
 import { taskFromLabels, taskLabel } from "../../container/names.ts";
 import type { EngineModules } from "../../engine-modules.ts";
 import { Semaphore } from "../../tasks/semaphore.ts";
@@ -25,6 +25,7 @@ export interface PoolMoverModules extends EngineModules, SyncStateModules {
 
 export class PoolMover {
   readonly pools: Pools;
+  readonly files: HostFiles | undefined;
   readonly #modules: PoolMoverModules;
   /** The mounts of each container that is being started. The engine does not list it as running yet. */
   readonly #starts = new Set<readonly string[]>();
@@ -36,6 +37,7 @@ export class PoolMover {
 
   constructor(modules: PoolMoverModules) {
     this.pools = modules.pools;
+    this.files = modules.files;
     this.#modules = modules;
   }
 
@@ -104,7 +106,7 @@ export class PoolMover {
 
   /** False: there is nothing to switch. */
   async copy(id: string, pool: string, moveId: string, signal: AbortSignal, bytesMax?: number): Promise<boolean> {
-    if ((this.memberOf(id)?.pool ?? "") === pool) return false;
+    if (poolFamily(this.memberOf(id)?.pool ?? "") === poolFamily(pool)) return false;
     const obstacle = pool && (await this.pools.obstacle());
     if (obstacle) throw new SwarmError("FailedPrecondition", `it cannot make a pool: ${obstacle}`);
     const member = await this.#describe(id, signal);

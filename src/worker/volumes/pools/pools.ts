@@ -3,6 +3,8 @@
 import type { EngineVolume } from "../../../engine/index.ts";
 import type { PoolPoint, PoolStatus } from "../../../gen/skep/v1/copies.ts";
 import type { TreeSize } from "../../../gen/skep/v1/transfer.ts";
+import { directoryKey, isBindDirectory } from "../../../model/index.ts";
+import type { StandbyPools } from "../standby/snapshots.ts";
 import type { Step } from "../transfer/files.ts";
 import type { PointCause } from "./points.ts";
 
@@ -20,6 +22,11 @@ export interface PoolMember {
   readonly labels?: EngineVolume["labels"] | undefined;
 }
 
+/** The directory of a member below `live`, and below each snapshot. */
+export function keyOf(id: string): string {
+  return isBindDirectory(id) ? directoryKey(id) : id;
+}
+
 /** What a transfer changes. An empty `pool` moves the member out. */
 export type PoolMove = PoolMember & { readonly moveId: string };
 
@@ -33,6 +40,7 @@ export interface Pools {
   /** The ids of the data that has moved out, and whose restore points are still kept. */
   readonly former: readonly string[];
   expireFormer(nowMs: number): Promise<void>;
+  readonly standbys: StandbyPools;
   /** Why this host cannot make a pool, or "". */
   obstacle(): Promise<string>;
   /** Why a directory cannot move into a pool, or "". */

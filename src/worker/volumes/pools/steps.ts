@@ -6,7 +6,8 @@
 import { SwarmError } from "../../../base/index.ts";
 import type { EngineVolume } from "../../../engine/index.ts";
 import { type Draft, TransferStep } from "../../../gen/skep/v1/transfer.ts";
-import { copyName, dataName, isBindDirectory } from "../../../model/index.ts";
+import { copyName, dataName, isBindDirectory, poolFamily } from "../../../model/index.ts";
+import { StandbySteps } from "../standby/steps.ts";
 import { type Step, type StepResult, stagingTreePath, type VolumeFiles } from "../transfer/files.ts";
 import type { ReplacementSteps } from "../transfer/replacement.ts";
 import { refuseRunning, type StepVolumes, stepsOfVolumes } from "../transfer/step-volumes.ts";
@@ -23,9 +24,11 @@ export interface PoolStepsModules extends PoolKeeperModules, SyncStateModules {
 export class PoolSteps {
   readonly keeper: PoolKeeper;
   readonly #modules: PoolStepsModules;
+  readonly #standbys: StandbySteps;
 
   constructor(modules: PoolStepsModules) {
     this.#modules = modules;
+    this.#standbys = new StandbySteps({ ...modules, pools: modules.mover.pools, files: modules.mover.files });
     this.keeper = new PoolKeeper(modules);
   }
 
@@ -34,6 +37,8 @@ export class PoolSteps {
     const { mover, volumes } = this.#modules;
     const { order, signal } = step;
     const { volume: id, moveId } = order;
+    const ofStandby = order.standby && (await this.#standbys.run(step));
+    if (ofStandby) return ofStandby;
     if (order.step === TransferStep.DISCARD)
       return mover.pools.discard(id, moveId).then(
         () => undefined,
@@ -47,7 +52,7 @@ export class PoolSteps {
         return { isInstalled: !(await mover.copy(id, order.pool ?? "", moveId, signal)) };
       case TransferStep.POOL_SWITCH:
         // The leader repeats its order to a restarted daemon.
-        if ((member?.pool ?? "") !== (order.pool ?? "")) await mover.switch(id, signal, true);
+        if (poolFamily(member?.pool ?? "") !== poolFamily(order.pool ?? "")) await mover.switch(id, signal, true);
         return {};
       case TransferStep.TAKE_POINT: {
         const pool = this.#poolOf(step, "FailedPrecondition");

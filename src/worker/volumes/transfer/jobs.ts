@@ -15,6 +15,7 @@ import type { Restic } from "../../../model/index.ts";
 import type { DumpLoader } from "../../backups/dump-loader.ts";
 import type { BackupStepsModules } from "../../backups/steps.ts";
 import type { EngineModules } from "../../engine-modules.ts";
+import type { ProjectFiles } from "../../project-files/project-files.ts";
 import type { PoolMover } from "../pools/mover.ts";
 import type { QuiescedVolumes } from "../quiesced.ts";
 import type { OpenPipe, TransferKey, VolumeFiles } from "./files.ts";
@@ -37,6 +38,7 @@ export interface TransferJobsModules
   readonly pauseGuard?: PauseGuard | undefined;
   readonly restic?: Restic | undefined;
   readonly loader?: DumpLoader | undefined;
+  readonly projectFiles?: ProjectFiles | undefined;
   readonly poolMover?: PoolMover | undefined;
   readonly random: Random;
   readonly quiesced: QuiescedVolumes;
@@ -226,6 +228,7 @@ export class TransferJobs {
 
 /** Whether `b` must end the earlier `a`. For a snapshot, one node is both the source and the target. */
 function jobsConflict(a: TransferKey & { step: TransferStep }, b: TransferKey & { step: TransferStep }): boolean {
+  if ([a.step, b.step].includes(TransferStep.STANDBY_LIST)) return false;
   // A real restore needs the room of its test.
   if (a.volume === b.volume && a.step === TransferStep.TEST_RESTORE && b.step === TransferStep.PREPARE) return true;
   if (a.volume !== b.volume || a.moveId !== b.moveId) return false;

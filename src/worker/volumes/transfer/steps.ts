@@ -14,6 +14,7 @@ import type { DumpLoader } from "../../backups/dump-loader.ts";
 import { ScratchCopies, scratchLabels } from "../../backups/scratch-copies.ts";
 import { BackupSteps, type BackupStepsModules, type WithPoint } from "../../backups/steps.ts";
 import type { EngineModules } from "../../engine-modules.ts";
+import { pullIfMissing } from "../../images/missing.ts";
 import type { PoolMover } from "../pools/mover.ts";
 import { PoolSteps } from "../pools/steps.ts";
 import { replacingLabels, stagingBaseOf } from "./directories.ts";
@@ -208,7 +209,7 @@ export class TransferSteps {
       case TransferStep.PUT_BACK:
         return this.#putBack(step);
       case TransferStep.PULL:
-        return this.#pull(step);
+        return pullIfMissing(this.#modules.engine, order, signal).then(() => ({}));
       case TransferStep.DISCARD:
         return this.#volumes.discard(order, signal).then(() => ({}));
       default:
@@ -233,18 +234,6 @@ export class TransferSteps {
     const { agesAtMs } = step.order;
     if (agesAtMs !== undefined) return { ages: await this.#modules.files.ages?.(volume, agesAtMs, step.signal) };
     return factsOf(step.order.isFinal ? await withSyncState(volume, this.#modules) : volume);
-  }
-
-  /** Pulls a missing image. The task pulls a tag again when it starts, and falls back to this image. */
-  async #pull({ order: { image, registryAuth, platform }, signal }: Step): Promise<StepResult> {
-    const { engine } = this.#modules;
-    if (await engine.hasImage(image, signal)) return {};
-    await engine
-      .pull(image, registryAuth, () => {}, signal, platform)
-      .catch((error: unknown) => {
-        throw new SwarmError("FailedPrecondition", `it could not pull the image ${image}: ${messageOf(error)}`);
-      });
-    return {};
   }
 
   async #pack(step: Step): Promise<StepResult> {

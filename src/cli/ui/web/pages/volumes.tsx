@@ -6,14 +6,14 @@ import { firstMessages } from "../../../../base/index.ts";
 import type { SwarmVolumeCopy, SwarmVolumeList, VolumeOverview } from "../../../../docker/index.ts";
 import type { Board, Health } from "../../../board/board.ts";
 import { problemsOf } from "../../../board/problems.ts";
-import { backupText, volumeHealth, volumeState } from "../../../board/volumes.ts";
+import { backupText, standbyText, volumeHealth, volumeState } from "../../../board/volumes.ts";
 import { capitalize, compareNatural, parseTimeMs } from "../../../words.ts";
 import { ago, bytes, errorText } from "../format.ts";
 import { Empty, PageHead, Sentence, Status } from "../parts/basics.tsx";
 import { useFilter, useLimit } from "../parts/lists.tsx";
 import { ProblemCard } from "../parts/problem.tsx";
 import { linkTo } from "../route.ts";
-import { useFetch } from "../server.ts";
+import { useFetch, usePolled } from "../server.ts";
 
 interface Line {
   readonly name: string;
@@ -23,6 +23,8 @@ interface Line {
   readonly services: readonly string[];
   readonly usage: SwarmVolumeCopy["Usage"];
   readonly pool?: SwarmVolumeCopy["Pool"];
+  readonly isHome?: boolean;
+  readonly standby?: string | undefined;
   readonly backup?: string;
 }
 
@@ -34,7 +36,15 @@ export function VolumesPage({ board }: { board: Board }) {
     "volumes",
     [asked, ...homes.map(({ Home }) => `${Home?.ID} ${Home?.State}`)].join(),
   );
-  const all = volumeRows(homes, value, board.atMs);
+  // A standby's age changes all the time, so it is polled, without the sizes.
+  const polled = usePolled<SwarmVolumeList>(
+    value?.Volumes.some(({ Standby }) => Standby) ? "standbys" : undefined,
+    board,
+  );
+  const standbys = new Map((polled.value ?? value)?.Volumes.map((volume) => [volume.Name, standbyText(volume)]));
+  const all = volumeRows(homes, value, board.atMs).map((line) =>
+    line.isHome ? { ...line, standby: standbys.get(line.name) } : line,
+  );
   const found = all.filter(({ name, node, state, services }) =>
     matches(name, node?.Hostname ?? "", state, ...services),
   );
@@ -91,6 +101,7 @@ function RestorePoints({ pool, nowMs }: { pool: NonNullable<Line["pool"]>; nowMs
 
 function Copies({ lines, nowMs }: { lines: readonly Line[]; nowMs: number }) {
   const hasBackups = lines.some(({ backup }) => backup);
+  const hasStandbys = lines.some(({ standby }) => standby);
   const hasPools = lines.some(({ pool }) => pool);
   return (
     <table class="card">
@@ -102,11 +113,12 @@ function Copies({ lines, nowMs }: { lines: readonly Line[]; nowMs: number }) {
           <th class="wide number">Size</th>
           <th class="wide">Last write</th>
           {hasPools && <th class="wide">Restore points</th>}
+          {hasStandbys && <th class="wide">Standby</th>}
           {hasBackups && <th class="wide">Last backup</th>}
         </tr>
       </thead>
       <tbody>
-        {lines.map(({ name, node, state, health, services, usage, pool, backup }) => (
+        {lines.map(({ name, node, state, health, services, usage, pool, standby, backup }) => (
           <tr key={`${name} ${node?.ID}`}>
             <td class="clip">
               <b>{name}</b>
@@ -119,6 +131,7 @@ function Copies({ lines, nowMs }: { lines: readonly Line[]; nowMs: number }) {
             <td class="wide number">{usage ? `${usage.Partial ? "> " : ""}${bytes(usage.Size)}` : "–"}</td>
             <td class="wide">{usage?.LastWrite ? ago(parseTimeMs(usage.LastWrite), nowMs) : "–"}</td>
             {hasPools && <td class="wide">{pool ? <RestorePoints pool={pool} nowMs={nowMs} /> : "–"}</td>}
+            {hasStandbys && <td class="wide">{standby || "–"}</td>}
             {hasBackups && <td class="wide">{backup || "–"}</td>}
           </tr>
         ))}
@@ -148,6 +161,7 @@ function volumeRows(
       services,
       usage,
       pool,
+      isHome: true,
       backup: backupText(volume, nowMs),
     };
   });

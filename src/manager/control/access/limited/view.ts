@@ -58,6 +58,7 @@ function filtersFor(sight: Sight): RowFilters {
     protection: (row) => (sight.hasStack(row.stack) || sight.hasSite(row.id)) && row,
     certificate: (row) => sight.hasSite(row.id) && row,
     volume: ofVolume,
+    standby: (row) => row.volumes.every((id) => sight.hasVolume(id)) && row,
     replicaCopies: ofVolume,
     mountedFolder: ofVolume,
     backup: ofVolume,

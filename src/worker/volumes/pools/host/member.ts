@@ -4,26 +4,15 @@ import { existsSync } from "node:fs";
 import { chmod, chown, lstat, mkdir, opendir, readlink, rename, rm, rmdir, stat, symlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { type Log, SwarmError } from "../../../../base/index.ts";
-import {
-  copyName,
-  dataName,
-  directoryKey,
-  directoryPlaceholders,
-  isBindDirectory,
-  withParents,
-} from "../../../../model/index.ts";
+import { copyName, dataName, directoryPlaceholders, withParents } from "../../../../model/index.ts";
 import { absent, flush } from "../../transfer/host/notes.ts";
 import { run } from "../../transfer/host/programs.ts";
 import { emptyDirectory } from "../../transfer/host/staging.ts";
+import { keyOf } from "../pools.ts";
 import { type MemberFacts, nextRepair, type Repair } from "../repairs.ts";
 import type { Pool, StoredMember } from "./pool.ts";
 
 const never = new AbortController().signal;
-
-/** The directory of a member below `live`, and below each restore point. */
-export function keyOf(id: string): string {
-  return isBindDirectory(id) ? directoryKey(id) : id;
-}
 
 /** `incoming` and `outgoing` have the name that a staging copy's files have. */
 export function pathsOf(pool: Pool, { id, path }: Pick<StoredMember, "id" | "path">) {

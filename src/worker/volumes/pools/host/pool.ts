@@ -4,6 +4,7 @@
 //     NAME/pool.json             the manifest, which is readable without the mount
 //     NAME/mnt/live/KEY/data     the files of a member
 //     NAME/mnt/points/POINT      a read-only snapshot of `live`
+//     NAME/standby.json, mnt/standby    the snapshots that it sends to a standby, or receives as one
 
 import { randomBytes, randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
@@ -11,6 +12,7 @@ import { chmod, mkdir, readdir, rename, rm, rmdir } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { type Log, messageOf, SwarmError } from "../../../../base/index.ts";
 import { Semaphore } from "../../../tasks/semaphore.ts";
+import { HostSnapshots } from "../../standby/host/snapshots.ts";
 import { absent, flush, writeNote } from "../../transfer/host/notes.ts";
 import { cheapestPoint, expiredPoints, type Point, type PointCause, parsePoints, pointName } from "../points.ts";
 import type { PauseWriters, PoolMember } from "../pools.ts";
@@ -46,15 +48,16 @@ export interface StoredMember extends Omit<PoolMember, "pool"> {
 
 export class Pool {
   readonly name: string;
+  readonly mountPath: string;
   readonly live: string;
+  readonly snapshots: HostSnapshots;
   /** What keeps the pool from its work, by topic. */
   readonly faults = new Map<"mount" | "space" | "point", string>();
   readonly #directory: string;
-  readonly #mount: string;
   readonly #log: Log;
   /** For the manifest, and for making, mounting and deleting the file. */
   readonly #changes = new Semaphore(() => 1);
-  readonly #snapshots = new Semaphore(() => 1);
+  readonly #taking = new Semaphore(() => 1);
   /** The ids of the points that are being read, once for each reader. */
   readonly #read: string[] = [];
   readonly #watch: SpaceWatch;
@@ -63,17 +66,18 @@ export class Pool {
   constructor(directory: string, manifest: Manifest | undefined, log: Log, pauseWriters?: PauseWriters) {
     this.name = basename(directory);
     this.#directory = directory;
-    this.#mount = join(directory, "mnt");
-    this.live = join(this.#mount, "live");
+    this.mountPath = join(directory, "mnt");
+    this.live = join(this.mountPath, "live");
     this.#manifest = manifest;
     this.#log = log;
     const watched = {
       uuid: () => this.#manifest?.uuid ?? "",
-      hasPoints: async () => (await this.points()).length > 0,
+      hasPoints: async () => this.snapshots.canGiveWay || (await this.points()).length > 0,
       dropCheapest: () => this.#dropCheapest(),
       pauseUntil: async (end: Promise<void>) => pauseWriters?.(this.name, end),
     };
     this.#watch = new SpaceWatch({ name: this.name, directory, live: this.live, faults: this.faults, ...watched }, log);
+    this.snapshots = new HostSnapshots(this);
   }
 
   get members(): readonly StoredMember[] {
@@ -87,6 +91,11 @@ export class Pool {
   /** Mounts the pool unless it is mounted. */
   async mount(): Promise<void> {
     if (!this.#watch.isRunning || !existsSync(this.live)) await this.#changes.run(0, () => this.#open(), never);
+  }
+
+  /** Makes a pool without members. `keep` runs before anything can remove it as unused. */
+  create(keep: () => Promise<void>): Promise<void> {
+    return this.#changes.run(0, () => this.#create().then(keep), never);
   }
 
   /** Adds or changes a member. The first one creates the pool. */
@@ -129,6 +138,7 @@ export class Pool {
   removeIfUnused(): Promise<string | void> {
     const remove = async (): Promise<void> => {
       if (this.#manifest === undefined || this.members.length + this.former.length > 0) return;
+      if (this.snapshots.hasIndex) return;
       if (existsSync(join(this.#directory, "pool.img"))) await this.#open();
       // The manifest alone must not decide that a pool has no files.
       if ((await readdir(this.live).catch(absent))?.length) throw new Error(`${this.live} still has files`);
@@ -156,6 +166,11 @@ export class Pool {
     return this.#watch.space;
   }
 
+  /** Stays the same while nothing writes to the pool. Undefined: writes are in memory, or the kernel does not tell. */
+  get idleStamp(): string | undefined {
+    return this.#watch.idleStamp;
+  }
+
   get contentBytes(): number {
     return this.#watch.contentBytes;
   }
@@ -165,52 +180,57 @@ export class Pool {
   }
 
   async points(): Promise<readonly Point[]> {
-    return parsePoints((await readdir(join(this.#mount, "points")).catch(absent)) ?? []);
+    return parsePoints((await readdir(join(this.mountPath, "points")).catch(absent)) ?? []);
   }
 
   pathOf(point: Point): string {
-    return join(this.#mount, "points", pointName(point));
+    return join(this.mountPath, "points", pointName(point));
   }
 
   async hasChanged(pointId?: string): Promise<boolean> {
     const newest = (await this.points()).findLast(({ id }) => id === (pointId ?? id));
     // The command flushes the pool, and ends its output with the last transaction that has changed the subvolume.
     const script = 'for path; do btrfs subvolume find-new "$path" 9000000000000000000; done';
-    const said = await shell(this.#mount, script, this.live, ...(newest ? [this.pathOf(newest)] : []));
+    const said = await shell(this.mountPath, script, this.live, ...(newest ? [this.pathOf(newest)] : []));
     const [live, saved] = [...said.matchAll(/marker was (\d+)/g)].map(([, number]) => Number(number));
     return live === undefined || saved === undefined || live > saved;
+  }
+
+  /** Flushes the pool, so that a snapshot is quick. Throws if there is no space for one, or it would be incomplete. */
+  async prepareSnapshot(): Promise<void> {
+    const full = this.faults.get("space");
+    if (full) throw new SwarmError("ResourceExhausted", full);
+    const flushed = "btrfs subvolume list -o live; sync -f live";
+    const nested = /path (.*)/.exec(await shell(this.mountPath, flushed))?.[1];
+    if (nested) {
+      const text = `the pool ${this.name} contains the Btrfs subvolume ${nested}, whose files a snapshot would lack`;
+      this.faults.set("point", text);
+      throw new SwarmError("FailedPrecondition", text);
+    }
+    this.faults.delete("point");
   }
 
   /** The snapshot gets its name only after `whileStill` has confirmed that nothing wrote meanwhile. */
   takePoint(cause: PointCause, whileStill: (take: () => Promise<void>) => Promise<void>): Promise<Point> {
     const take = async (): Promise<Point> => {
-      const full = this.faults.get("space");
-      if (full) throw new SwarmError("ResourceExhausted", full);
-      const flushed =
-        "[ ! -e points/new ] || btrfs -q subvolume delete points/new; btrfs subvolume list -o live; sync -f live";
-      const nested = /path (.*)/.exec(await shell(this.#mount, flushed))?.[1];
-      if (nested) {
-        const text = `the pool ${this.name} contains the Btrfs subvolume ${nested}, whose files a snapshot would lack`;
-        this.faults.set("point", text);
-        throw new SwarmError("FailedPrecondition", text);
-      }
-      this.faults.delete("point");
+      await this.prepareSnapshot();
+      await shell(this.mountPath, "[ ! -e points/new ] || btrfs -q subvolume delete points/new");
       let timeMs = 0;
       await whileStill(async () => {
         timeMs = Date.now();
-        await shell(this.#mount, "exec btrfs -q subvolume snapshot -r live points/new").catch((error: unknown) => {
+        await shell(this.mountPath, "exec btrfs -q subvolume snapshot -r live points/new").catch((error: unknown) => {
           this.faults.set("point", `the pool ${this.name} gets no restore points: ${messageOf(error)}`);
           throw error;
         });
       });
       const points = await this.points();
       const point = { number: (points.at(-1)?.number ?? 0) + 1, timeMs, cause, id: randomBytes(8).toString("hex") };
-      await rename(join(this.#mount, "points/new"), this.pathOf(point));
-      await flush(join(this.#mount, "points"));
+      await rename(join(this.mountPath, "points/new"), this.pathOf(point));
+      await flush(join(this.mountPath, "points"));
       for (const old of expiredPoints([...points, point])) if (!this.#read.includes(old.id)) await this.#delete(old);
       return point;
     };
-    return this.#snapshots.run(0, take, never);
+    return this.#taking.run(0, take, never);
   }
 
   /** Keeps a point from expiring. It still gives way to the application. */
@@ -238,7 +258,7 @@ export class Pool {
     }
     await this.#open();
     await shell(
-      this.#mount,
+      this.mountPath,
       "[ -e live ] || btrfs -q subvolume create live; mkdir -p -m 700 points; chmod 755 . live; sync -f .",
     );
   }
@@ -270,7 +290,13 @@ export class Pool {
 
   async #dropCheapest(): Promise<boolean> {
     const point = cheapestPoint(await this.points(), ({ id }) => this.#read.includes(id));
-    if (point === undefined) return false;
+    if (point === undefined) {
+      if (!this.snapshots.canGiveWay) return false;
+      await this.snapshots.giveWay();
+      // @log The disk has too little free space for the pool to grow. The standby then needs a full copy.
+      this.#log.warn("the snapshots for a standby gave way to the application's data", { pool: this.name });
+      return true;
+    }
     await this.#delete(point);
     // @log The disk has too little free space for the pool to grow. Free some, or the other points go too.
     this.#log.warn("a restore point gave way to the application's data", { pool: this.name, point: point.id });
@@ -278,6 +304,6 @@ export class Pool {
   }
 
   async #delete(point: Point): Promise<void> {
-    await shell(this.#mount, 'btrfs -q subvolume delete "$1" || [ ! -e "$1" ]', this.pathOf(point));
+    await shell(this.mountPath, 'btrfs -q subvolume delete "$1" || [ ! -e "$1" ]', this.pathOf(point));
   }
 }

@@ -16,6 +16,7 @@ import {
   formerPointsKeptMs,
   hasSpareRoom,
   isBindDirectory,
+  isPoolName,
   isUserHome,
   isWithin,
   megabytes,
@@ -23,6 +24,8 @@ import {
 } from "../../../../model/index.ts";
 import { Semaphore } from "../../../tasks/semaphore.ts";
 import { mountsBelow } from "../../file-systems.ts";
+import { hostStandbys } from "../../standby/host/pools.ts";
+import { nameForMembers, type StandbyPools } from "../../standby/snapshots.ts";
 import type { StepResult, VolumeFiles } from "../../transfer/files.ts";
 import { inside } from "../../transfer/host/jail.ts";
 import { measure } from "../../transfer/host/listing.ts";
@@ -31,10 +34,10 @@ import { run } from "../../transfer/host/programs.ts";
 import { freeBytesAt } from "../../transfer/host/room.ts";
 import { preserveFlags } from "../../transfer/host/rsync.ts";
 import type { Point } from "../points.ts";
-import type { PauseWriters, PoolMember, PoolMove, Pools } from "../pools.ts";
+import { keyOf, type PauseWriters, type PoolMember, type PoolMove, type Pools } from "../pools.ts";
 import { sendEntry } from "./entries.ts";
 import { createImage, mountImage, removeImage } from "./image.ts";
-import { keyOf, makeHome, move, pathsOf, settle } from "./member.ts";
+import { makeHome, move, pathsOf, settle } from "./member.ts";
 import { type Manifest, manifestName, Pool, type StoredMember } from "./pool.ts";
 
 /** The smallest file that mkfs.btrfs takes, with some margin. */
@@ -53,6 +56,7 @@ interface Transfer {
 
 export class HostPools implements Pools {
   readonly sendEntry = sendEntry;
+  readonly standbys: StandbyPools;
   /** The end of the repairs that `open` has begun. */
   ready: Promise<unknown> = Promise.resolve();
   pauseWriters: PauseWriters | undefined;
@@ -68,6 +72,7 @@ export class HostPools implements Pools {
     this.#root = root;
     this.#files = files;
     this.#log = log;
+    this.standbys = hostStandbys(root, this.#pools, (name) => this.#poolNamed(name));
   }
 
   /** Reads the manifests. The mounts and repairs follow in the background. */
@@ -172,7 +177,7 @@ export class HostPools implements Pools {
 
   async copy({ pool: name, moveId, ...member }: PoolMove, signal: AbortSignal, bytesMax = Number.POSITIVE_INFINITY) {
     const { id, path } = member;
-    if (!/^(\w[\w.-]*)?$/.test(name))
+    if (name !== "" && !isPoolName(name))
       throw new SwarmError("InvalidArgument", `${JSON.stringify(name)} is not a valid name of a pool`);
     const size = await measure({ volume: path, signal, isLive: true });
     const bytes = size.bytes + size.files * entryBytes;
@@ -183,7 +188,7 @@ export class HostPools implements Pools {
       const obstacle = isBindDirectory(id) ? await this.obstacleOf(id) : "";
       if (obstacle || this.#find(id))
         throw new SwarmError("FailedPrecondition", obstacle || `${dataName(id)} is in a pool`);
-      const pool = this.#pools.getOrInsertComputed(name, () => this.#newPool(name, undefined));
+      const pool = this.#poolNamed(nameForMembers(this.standbys, name));
       const { home, side, incoming } = pathsOf(pool, member);
       if (pool.members.length > 0) await pool.mount();
       const foreign = [home, side].find((each) => existsSync(each));
@@ -463,6 +468,10 @@ export class HostPools implements Pools {
     if (!pool?.members.length) throw new SwarmError("NotFound", `it has no pool ${name}`);
     await pool.mount();
     return pool;
+  }
+
+  #poolNamed(name: string): Pool {
+    return this.#pools.getOrInsertComputed(name, () => this.#newPool(name, undefined));
   }
 
   #newPool(name: string, manifest: Manifest | undefined): Pool {

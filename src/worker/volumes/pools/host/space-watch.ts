@@ -3,7 +3,7 @@
 // Restore points give way in the background, because that takes seconds, and the pool may have to grow meanwhile. If it
 // cannot, a fast writer is paused until the points have freed their blocks.
 
-import { readFileSync, statfsSync, statSync } from "node:fs";
+import { existsSync, readFileSync, statfsSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type Log, messageOf, SwarmError } from "../../../../base/index.ts";
 import { megabytes } from "../../../../model/index.ts";
@@ -90,6 +90,12 @@ export class SpaceWatch {
     return (
       this.#counter("data/bytes_used") + this.#counter("data/bytes_reserved") + this.#counter("data/bytes_may_use")
     );
+  }
+
+  /** The number of the newest transaction, which every change begins. Linux 5.11 has added it. */
+  get idleStamp(): string | undefined {
+    const path = `/sys/fs/btrfs/${this.#pool.uuid()}/generation`;
+    return this.#counter("data/bytes_may_use") === 0 && existsSync(path) ? readFileSync(path, "utf8") : undefined;
   }
 
   get disk(): Disk {

@@ -1,0 +1,51 @@
+// Keeps the images and project files on a standby that its tasks would need, because their sources may be lost with the home.
+
+import type { StandbyOrder } from "../../../gen/skep/v1/transfer.ts";
+import { deepEqual } from "../../../model/index.ts";
+import type { EngineModules } from "../../engine-modules.ts";
+import { pullIfMissing } from "../../images/missing.ts";
+import type { ProjectFiles } from "../../project-files/project-files.ts";
+import { Semaphore } from "../../tasks/semaphore.ts";
+import type { PoolSnapshots, StandbyPools } from "./snapshots.ts";
+
+export interface NeedsModules extends EngineModules {
+  readonly projectFiles?: ProjectFiles | undefined;
+}
+
+export class StandbyNeeds {
+  readonly #pools: StandbyPools;
+  readonly #modules: NeedsModules;
+  readonly #turn = new Semaphore(() => 1);
+
+  constructor(pools: StandbyPools, modules: NeedsModules) {
+    this.#pools = pools;
+    this.#modules = modules;
+    modules.projectFiles?.keep(() => this.#all("files"));
+  }
+
+  /** The index lists the needs first, so that no cleanup takes them meanwhile, or after a restart. */
+  async provide(pool: PoolSnapshots, { images, files }: StandbyOrder, signal: AbortSignal): Promise<void> {
+    const { engine, projectFiles } = this.#modules;
+    const needs = { images: images.map(({ image }) => image), files };
+    if (!deepEqual(needs, pool.index?.needs))
+      await pool.exclusively(async () => pool.index && pool.store({ ...pool.index, needs }), signal);
+    try {
+      for (const needed of images) {
+        await pullIfMissing(engine, needed, signal);
+        if (needed.mountedFiles.length > 0) await projectFiles?.fetch(needed.mountedFiles, needed, signal);
+      }
+      await projectFiles?.fetch(files, undefined, signal);
+    } finally {
+      await this.protect(signal);
+    }
+  }
+
+  /** Protects the images of all standbys on this node, and no others. */
+  protect(signal: AbortSignal): Promise<void> {
+    return this.#turn.run(0, async () => this.#modules.engine.protectImages?.(this.#all("images"), signal), signal);
+  }
+
+  #all(kind: "images" | "files"): readonly string[] {
+    return [...new Set(this.#pools.all.flatMap(({ index }) => index?.needs?.[kind] ?? []))];
+  }
+}
