@@ -20,6 +20,7 @@ export const newestLevel = 11;
  */
 export const additions = {
   "backup.failure.isTooBusy": 11,
+  "backup.isStoppedByDeployer": 11,
   "backup.restoredSnapshot": 11,
   "backup.revocationRequest": 11,
   "credential.isSuspended": 11,
@@ -33,6 +34,7 @@ export const additions = {
   "task.status.container.oomKills.isHostFull": 11,
   "node.description.overlay.firewall": 11,
   "node.description.usageDeletedAt": 11,
+  "release.isKept": 11,
   "release.pending": 11,
   "release.points": 11,
   "release.unsent.uncreated.hasMovedTag": 11,

@@ -13,7 +13,8 @@ test.each(routes)("$method $path is reachable, and a viewer could not change or 
   if (permission === "view" || permission === "logs") expect(["read", "plan"]).toContain(action);
   if (action === "read") expect(["GET", "HEAD"]).toContain(method);
   if (["reveal", "backup", "restore", "init", "join", "leave", "unlock"].includes(action))
-    expect(permission).toBe("admin");
+    // A deployer reads and restores the backups of its own stacks.
+    expect(permission).toBe(path.startsWith("/skep/v1/backups/{id}/") ? "deploy" : "admin");
 });
 
 test.each([

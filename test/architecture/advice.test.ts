@@ -120,6 +120,7 @@ const unguarded: Readonly<Record<string, readonly Situation[]>> = {
         "manager/insight/volumes/help.ts, manager/insight/volumes/problems.ts, manager/volumes/transfer/whole-volume.ts",
       shownBy: [sim("a dismissal deletes no copy")],
     },
+    { in: "manager/insight/backups/problems.ts", shownBy: ["api/access/limited/project-rights.test.ts: the label of"] },
   ],
   "volume rm": [
     {

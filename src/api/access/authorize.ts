@@ -41,9 +41,10 @@ export function missingPermission(
 ): SwarmError {
   const request = path === "*" ? "this request to the engine" : `${method} ${path}`;
   const needed = roleName(lowestRoleWith[permission]);
+  const grant = permission === "logs" ? " without the grant logs" : "";
   return new SwarmError(
     "PermissionDenied",
-    `permission denied: ${request} needs the role ${needed}, but you have the role ${roleName(role)}`,
+    `permission denied: ${request} needs the role ${needed}, but you have the role ${roleName(role)}${grant}`,
     { code: `needs-role-${needed}` },
   );
 }

@@ -201,15 +201,6 @@ export const backsUpVolumes: DeployerRule = {
   },
 };
 
-/** Only a present volume shows whose backups they are. */
-export const listsSnapshots: DeployerRule = {
-  check(deployer, { id }) {
-    deployer.requireVolume(id);
-    if (!deployer.view.table("volume").get(id))
-      throw permissionDenied("the snapshots of anything but a present volume need the role admin", "needs-role-admin");
-  },
-};
-
 export const prunesStackVolumes: DeployerRule = {
   check: (deployer, { id }) => deployer.requireOwnStack(id),
 };

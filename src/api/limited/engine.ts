@@ -9,7 +9,6 @@ import { withText } from "../collect.ts";
 import { byLine } from "../events/lines.ts";
 import type { EngineHttp, EngineRequest, EngineResponse } from "../modules.ts";
 import { at, changing, fields, keep, type Rule } from "../redact/json-rules.ts";
-import { unescape } from "../router.ts";
 import { overlayLabel } from "../swarm-ids.ts";
 
 const serviceLabel = "com.docker.swarm.service.id";
@@ -102,7 +101,7 @@ export function limitedEngine(engine: EngineHttp, sight: Sight, view: View): Eng
   async function fetch(request: EngineRequest): Promise<EngineResponse> {
     const path = request.path.replace(/^\/v[\d.]+/, "");
     const [, kind, escaped = "", action = ""] = /^\/(containers|networks|volumes)\/([^/]+)(\/\w+)?$/.exec(path) ?? [];
-    const id = unescape(escaped) ?? escaped;
+    const id = decodeURIComponent(escaped);
     switch (`${request.method} ${kind && path !== "/containers/json" ? `/${kind}/{id}${action}` : path}`) {
       case "GET /version":
         return engine.fetch(request);

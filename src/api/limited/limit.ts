@@ -9,10 +9,10 @@
 
 import { SwarmError } from "../../base/index.ts";
 import type { Credential } from "../../gen/skep/v1/access.ts";
+import { type Permission } from "../../model/index.ts";
 import type { Call, HandlerResult, LeaderCall, SharedState } from "../call.ts";
 import type { Caller } from "../caller.ts";
 import { textBody } from "../http.ts";
-import type { Route } from "../route.ts";
 import { LimitedSwarm } from "./modules.ts";
 
 /** A changed credential is a new row. */
@@ -20,7 +20,7 @@ const swarms = new WeakMap<SharedState, WeakMap<Credential, LimitedSwarm>>();
 
 /** Runs a route's handler under the rule above. */
 export function underLimit<C extends Call>(
-  { permission }: Route,
+  { permission }: { readonly permission: Permission },
   call: C,
   handle: (call: C) => HandlerResult | Promise<HandlerResult>,
 ): HandlerResult | Promise<HandlerResult> {

@@ -196,7 +196,12 @@ function ownUsage({ Services, Tasks, Hosts, Disks }: Usage, view: View): Usage {
 }
 
 /** The other sections count and name the objects of all stacks. The route adds the credential's problems. */
-function hostsOnly({ Swarm, Node: { NetworkWarnings: _, Network: __, ...Node } }: SystemStatus): SystemStatus {
-  const { Raft: ___, ...summary } = Swarm ?? {};
-  return { ...(Swarm && { Swarm: summary as typeof Swarm }), Node, Warnings: [] };
+function hostsOnly({ Swarm, Node }: SystemStatus): SystemStatus {
+  const { NodeID, Hostname, Version, IsManager, IsWorker, IsConnected, State, Engine } = Node;
+  const own = { Hostname, Version, IsManager, IsWorker, State, Engine };
+  return {
+    ...(Swarm && { Swarm }),
+    Node: { ...own, ...(NodeID !== undefined && { NodeID }), ...(IsConnected !== undefined && { IsConnected }) },
+    Warnings: [],
+  };
 }

@@ -5,11 +5,13 @@ import { type NodeVolumesReport, stackLabel, toJson } from "../../docker/index.t
 import { specOf, validateDataRemoval, volumeUsers } from "../../manager/control/index.ts";
 import { acceptFindings } from "../../model/index.ts";
 import { prunesStackVolumes } from "../access/deployer-rules.ts";
+import { isDeployer } from "../access/permits.ts";
 import { type LeaderCall } from "../call.ts";
 import { readBody } from "../decode/body.ts";
 import { decodeVolumeNames } from "../decode/projects.ts";
 import { type ApiResponse, jsonText } from "../http.ts";
 import { atLeader, type Route } from "../route.ts";
+import { isSetAside, keptForAdmin } from "../volumes/kept-for-admin.ts";
 import { removeCopies, requireNodeVolumes, survey } from "../volumes/nodes.ts";
 import { leftoversOf } from "../volumes/stack-leftovers.ts";
 import { pruneStackVolumes, type Spares, sparedVolumes } from "../volumes/stack-prune.ts";
@@ -41,18 +43,26 @@ async function pruneVolumes(call: LeaderCall, only: readonly string[] | undefine
   }
   const spares = sparedVolumes(view, stack, only);
   await refuseVolumesInUse(call, spares);
-  const pruned = await pruneStackVolumes(requireNodeVolumes(call), stack, spares);
+  const stays: Spares = (copy) =>
+    spares?.(copy) === true || keptForAdmin(call, { Name: copy.name, Labels: copy.labels }) !== undefined;
+  const pruned = await pruneStackVolumes(requireNodeVolumes(call), stack, isDeployer(call.rights) ? stays : spares);
   await control.volumeRecords.dropCopies(
     pruned.flatMap(({ node, removed }) => removed.map((name) => ({ name, nodeId: node.id, mayHaveSetAside: false }))),
   );
   const removedNames = new Set(pruned.flatMap(({ removed }) => removed));
   const { Volumes } = await survey(call, { measure: false });
-  const rest = leftoversOf(view, stack, Volumes, removedNames).filter(
+  const rest = leftoversOf(view, stack, Volumes, removedNames, (copy) => keptForAdmin(call, copy)).filter(
     ({ copy }) => !spares?.({ name: copy.Name, labels: copy.Labels }),
   );
   const reports = await Promise.all(
     pruned.map(async ({ node, removed, errors }): Promise<NodeVolumesReport> => {
-      const onNode = rest.filter(({ copy }) => copy.Node.ID === node.id);
+      // A set-aside copy that stays does not keep the next deploy from starting empty, so it is only a warning.
+      const onNode = rest
+        .filter(({ copy }) => copy.Node.ID === node.id)
+        .map(({ copy, warning }) => ({
+          copy,
+          warning: (isSetAside(copy) && keptForAdmin(call, copy)) || warning,
+        }));
       const { Removed, Errors } = await removeCopies(
         call,
         onNode.flatMap(({ copy, warning }) => (warning ? [] : copy)),

@@ -23,6 +23,7 @@ import {
 import type { LeaderCall } from "../call.ts";
 import { seesLabelled } from "../redact/sight.ts";
 import { leaderPart } from "../to-leader.ts";
+import { keptForAdmin } from "./kept-for-admin.ts";
 
 /**
  * Timeout for a node to list its volumes.
@@ -110,9 +111,10 @@ export function rowOf({ control: { view } }: LeaderCall, { Name: id }: SwarmVolu
  */
 export async function removeCopies(
   call: LeaderCall,
-  copies: readonly SwarmVolumeCopy[],
+  asked: readonly SwarmVolumeCopy[],
   surveyed: readonly SwarmVolume[],
 ): Promise<VolumeRemoval> {
+  const copies = asked.filter((copy) => !keptForAdmin(call, copy));
   const directories = copies.filter(({ Name }) => isBindDirectory(Name));
   const volumes = copies.filter(({ Name }) => !isBindDirectory(Name));
   const present = volumes.filter(({ Presence }) => Presence === "present");
@@ -131,6 +133,7 @@ export async function removeCopies(
           `the directory ${Name} was kept on ${Node.Hostname}: Skep never deletes the source of a bind mount`,
       ),
     Errors: [
+      ...new Set(asked.flatMap((copy) => keptForAdmin(call, copy) ?? [])),
       ...outcomes.flatMap(({ Errors }) => Errors),
       ...silent.map(({ Name, Node }) => `${Node.Hostname}: remove ${Name}: the node is not responding`),
     ],

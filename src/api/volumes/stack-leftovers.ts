@@ -4,6 +4,7 @@ import { shellQuote } from "../../base/index.ts";
 import { isReachable, type SwarmVolume, type SwarmVolumeCopy } from "../../docker/index.ts";
 import type { View } from "../../manager/control/index.ts";
 import { anonymousCopyLabels, isAnonymousCopy, stackIn } from "../../model/index.ts";
+import { isSetAside } from "./kept-for-admin.ts";
 
 export interface Leftover {
   readonly copy: SwarmVolumeCopy;
@@ -11,18 +12,24 @@ export interface Leftover {
   readonly warning?: string;
 }
 
-/** `removed`: the names of the volumes that had the label. */
+/** `removed`: the names of the volumes that had the label. `whyKept`: see `keptForAdmin`. */
 export function leftoversOf(
   view: View,
   stack: string,
   volumes: readonly SwarmVolume[],
   removed: ReadonlySet<string>,
+  whyKept: (copy: SwarmVolumeCopy) => string | undefined,
 ): readonly Leftover[] {
   return volumes.flatMap(({ Name, Copies, Services, Move }) =>
     Copies.filter(isReachable).flatMap((copy): Leftover | readonly [] => {
       const { Labels, Presence } = copy;
       if (isAnonymousCopy(copy.Name, Labels)) return Labels[anonymousCopyLabels.stack] === stack ? { copy } : [];
-      const isOwn = view.table("volume").get(Name)?.stack === stack || (removed.has(Name) && copy.Name !== Name);
+      // The row of a volume may be gone while its set-aside copies are not.
+      const owner =
+        view.table("volume").get(Name)?.stack ?? (isSetAside(copy) && view.table("backup").get(Name)?.stack);
+      const isOwn = owner === stack || (removed.has(Name) && copy.Name !== Name);
+      // The removal by label has passed over it without a word.
+      if (whyKept(copy) && (isOwn || stackIn(Labels) === stack)) return { copy };
       // The removal by label has reported what it could not remove.
       if (!isOwn || Services.length > 0 || Move || stackIn(Labels) === stack) return [];
       // A volume that the file names in full may be older than the stack, and serve others.

@@ -29,6 +29,7 @@ import {
   withPreviews,
 } from "../../store/index.ts";
 import { formerDirectoryOf } from "../control/index.ts";
+import { isStoppedByDeployer } from "./deployer-labels.ts";
 import { formerKeepOf } from "./retention.ts";
 import { afterSnapshot } from "./sudden-loss.ts";
 
@@ -41,11 +42,8 @@ export function change(tx: Transaction, id: string, fields: (record: BackupRecor
 }
 
 /** The record as the volume's row and labels call for it. Undefined: it has nothing to remember. */
-export function upToDate(
-  view: View,
-  { id, record, row, labels, pattern, service, checkout }: BackupPlan,
-  nowMs: number,
-): BackupRecord | undefined {
+export function upToDate(view: View, plan: BackupPlan, nowMs: number): BackupRecord | undefined {
+  const { id, record, row, labels, pattern, service, checkout } = plan;
   const isUnused = id !== stateId && !row && !checkout && record.generation === 0 && !hasOpenRequest(record);
   if (isUnused) return undefined;
   // The wait for the first due time begins with the schedule.
@@ -55,8 +53,10 @@ export function upToDate(
   const requested = record.requested + (isUrgent ? 1 : 0);
   const formerKeep = isOpenToDeployers(view, service) && formerKeepOf(record, labels, nowMs);
   const stack = service && mayWrite(view, "backup.stack") ? (stackOf(specOf(view, service)) ?? "") : record.stack;
+  const isStopped = mayWrite(view, "backup.isStoppedByDeployer") ? isStoppedByDeployer(view, plan, nowMs) : undefined;
   const next = {
     ...record,
+    ...(isStopped !== record.isStoppedByDeployer && { isStoppedByDeployer: isStopped }),
     ...(formerKeep && { formerKeep }),
     ...(stack !== record.stack && (stack || record.stack) && { stack }),
     requested,

@@ -72,7 +72,7 @@ export function periodMs(pattern: CronPattern, nowMs: number): number {
   return firstDueMs(firstMs, pattern) - firstMs;
 }
 
-function firstDueMs(afterMs: number, pattern: CronPattern): number {
+export function firstDueMs(afterMs: number, pattern: CronPattern): number {
   return dueAfter({ pattern, timeZone: "UTC" }, afterMs);
 }
 

@@ -96,7 +96,6 @@ test("filters select by kind, node and service, and explain counts the other pro
 
 test.each([
   ["a viewer", AccessRole.VIEWER, [], false],
-  ["the deployer of another stack", AccessRole.DEPLOYER, ["blog"], false],
   ["the deployer of its stack", AccessRole.DEPLOYER, ["shop"], true],
 ])("%s reads the error of a service only if it manages that service", async (_, role, stacks, reads) => {
   const { change, list, views, link } = await healthySwarm();

@@ -431,6 +431,10 @@ export const rows = {
     says: "Volume data no longer holds the same data set as its latest backup.",
     cause: (scene) => putBackup(scene, "data", { isUnconfirmed: true }),
   },
+  "backup-turned-off": {
+    says: "because a deployer has changed the backup labels of",
+    cause: (scene) => putBackup(scene, "data", { isStoppedByDeployer: true }),
+  },
   "backup-data-lost": {
     says: "Volume data may have lost its data: its data shrank by 99 %.",
     cause: (scene) => putBackup(scene, "data", { isUnconfirmed: true, loss: { beforeBytes: 100_000, bytes: 1_000 } }),

@@ -12,7 +12,7 @@ import {
   savedPathOf,
   stateId,
 } from "../../../model/index.ts";
-import { listsSnapshots } from "../../access/deployer-rules.ts";
+import { readsBackups, restoresBackups } from "../../access/backup-rules.ts";
 import { archiveAnswer, encodeArchiveResult } from "../../archive-answer.ts";
 import type { LeaderCall } from "../../call.ts";
 import { printable } from "../../decode/body.ts";
@@ -25,14 +25,16 @@ import { leaderPart } from "../../to-leader.ts";
 /** @limit Backups: further volumes in the restore of a group */
 const companionsMax = 200;
 
+const restores = restoresBackups((call) => [call.id, ...decodeCompanions(call).map(({ volume }) => volume)]);
+
 export const backupRestoreRoutes: readonly Route[] = [
-  streamAtLeader("GET", "/skep/v1/backups/{id}/snapshots", ["read", "volume", "deploy", listsSnapshots], snapshots),
-  streamAtLeader("POST", "/skep/v1/backups/{id}/plan", ["plan", "volume", "admin"], plan),
-  streamAtLeader("POST", "/skep/v1/backups/{id}/restore", ["restore", "volume", "admin"], restore),
-  streamAtLeader("POST", "/skep/v1/backups/{id}/dump", ["reveal", "volume", "admin"], dump),
-  streamAtLeader("GET", "/skep/v1/backups/{id}/files", ["read", "volume", "admin"], files),
-  streamAtLeader("POST", "/skep/v1/backups/{id}/download", ["reveal", "volume", "admin"], download),
-  streamAtLeader("POST", "/skep/v1/backups/{id}/restore-path", ["restore", "volume", "admin"], restorePath),
+  streamAtLeader("GET", "/skep/v1/backups/{id}/snapshots", ["read", "volume", "deploy", readsBackups], snapshots),
+  streamAtLeader("POST", "/skep/v1/backups/{id}/plan", ["plan", "volume", "deploy", restores], plan),
+  streamAtLeader("POST", "/skep/v1/backups/{id}/restore", ["restore", "volume", "deploy", restores], restore),
+  streamAtLeader("POST", "/skep/v1/backups/{id}/dump", ["reveal", "volume", "deploy", readsBackups], dump),
+  streamAtLeader("GET", "/skep/v1/backups/{id}/files", ["read", "volume", "deploy", readsBackups], files),
+  streamAtLeader("POST", "/skep/v1/backups/{id}/download", ["reveal", "volume", "deploy", readsBackups], download),
+  streamAtLeader("POST", "/skep/v1/backups/{id}/restore-path", ["restore", "volume", "deploy", restores], restorePath),
   streamAtLeader("GET", "/skep/v1/lost-volumes", ["read", "volume", "admin"], lostVolumes),
   streamAtLeader("GET", "/skep/v1/kept-backups", ["read", "volume", "admin"], kept),
   streamAtLeader("POST", "/skep/v1/backups/{id}/forget", ["remove", "backups", "admin"], forget),

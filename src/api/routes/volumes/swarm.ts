@@ -29,6 +29,7 @@ import { Filters } from "../../filters.ts";
 import { type ApiResponse, done, jsonText } from "../../http.ts";
 import { atLeader, type Route } from "../../route.ts";
 import { volumeFilter, volumeFilterKeys } from "../../volumes/filters.ts";
+import { keptForAdmin } from "../../volumes/kept-for-admin.ts";
 import { removeCopies, rowOf, survey } from "../../volumes/nodes.ts";
 import { setHomeAside } from "../../volumes/set-aside.ts";
 
@@ -84,8 +85,15 @@ async function remove(call: LeaderCall): Promise<ApiResponse> {
     else if (!force) throw notFound(nodeId === "" ? name : `${name} on ${node}`, warnings);
   }
   const { left, notes } = query.flag("setAside") ? await setHomeAside(call, copies) : { left: copies, notes: [] };
-  const report = await removeCopies(call, left, volume ? [volume] : []);
-  return removal({ ...report, Warnings: [...(nodeId === "" ? warnings : []), ...notes, ...report.Warnings] });
+  // A copy that only goes along with its volume is no reason to fail.
+  const spared = left.filter((copy) => copy.Name !== name && keptForAdmin(call, copy));
+  const report = await removeCopies(
+    call,
+    left.filter((copy) => !spared.includes(copy)),
+    volume ? [volume] : [],
+  );
+  const kept = spared.flatMap((copy) => keptForAdmin(call, copy) ?? []);
+  return removal({ ...report, Warnings: [...(nodeId === "" ? warnings : []), ...notes, ...kept, ...report.Warnings] });
 }
 
 /** The body's `Copies` limits the prune to the copies that a user has confirmed. */
@@ -105,9 +113,11 @@ async function prune(call: LeaderCall): Promise<ApiResponse> {
   const evaluated = Volumes.filter(({ Copies }) => Copies.some(isWanted)).map((volume) =>
     copiesToPrune(volume, rowOf(call, volume), all && !projects.some((each) => isExternalVolume(each, volume.Name))),
   );
-  const copies = evaluated.flatMap(({ copies }) => copies).filter(isWanted);
+  const unused = evaluated.flatMap(({ copies }) => copies).filter(isWanted);
+  const copies = unused.filter((copy) => !keptForAdmin(call, copy));
+  const spared = unused.flatMap((copy) => keptForAdmin(call, copy) ?? []);
   const report = isDryRun ? { Removed: copies, Errors: [] } : await removeCopies(call, copies, Volumes);
-  return removal({ ...report, Warnings: [...Warnings, ...evaluated.flatMap(({ kept }) => kept)] }, isDryRun);
+  return removal({ ...report, Warnings: [...Warnings, ...spared, ...evaluated.flatMap(({ kept }) => kept)] }, isDryRun);
 }
 
 /** Refuses another stack's copies. A copy's label says which stack made it, also after that stack was removed. */

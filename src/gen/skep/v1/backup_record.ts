@@ -80,6 +80,10 @@ export interface BackupRecord {
   readonly revocationRequest?:
     | number
     | undefined;
+  /** A deployer's label has ended the backups or made them rare, and no admin has accepted that. */
+  readonly isStoppedByDeployer?:
+    | boolean
+    | undefined;
   /** The stack of the last service that wrote the volume, also as an external volume. Empty: that service had none. */
   readonly stack?:
     | string
@@ -291,6 +295,7 @@ function createBaseBackupRecord(): BackupRecord {
     restored: undefined,
     restoredSnapshot: undefined,
     revocationRequest: undefined,
+    isStoppedByDeployer: undefined,
     stack: undefined,
     followsErasure: undefined,
     size: undefined,
@@ -376,6 +381,9 @@ export const BackupRecord = {
     }
     if (message.revocationRequest !== undefined) {
       writer.uint32(240).uint64(message.revocationRequest);
+    }
+    if (message.isStoppedByDeployer !== undefined) {
+      writer.uint32(11848).bool(message.isStoppedByDeployer);
     }
     if (message.stack !== undefined) {
       writer.uint32(11866).string(message.stack);
@@ -582,6 +590,13 @@ export const BackupRecord = {
 
           message.revocationRequest = longToNumber(reader.uint64() as Long);
           continue;
+        case 1481:
+          if (tag !== 11848) {
+            break;
+          }
+
+          message.isStoppedByDeployer = reader.bool();
+          continue;
         case 1483:
           if (tag !== 11866) {
             break;
@@ -669,6 +684,7 @@ export const BackupRecord = {
       ? RestoredSnapshot.fromPartial(object.restoredSnapshot)
       : undefined;
     message.revocationRequest = object.revocationRequest ?? undefined;
+    message.isStoppedByDeployer = object.isStoppedByDeployer ?? undefined;
     message.stack = object.stack ?? undefined;
     message.followsErasure = object.followsErasure ?? undefined;
     message.size = (object.size !== undefined && object.size !== null)

@@ -59,6 +59,8 @@ export interface Release {
   readonly pending: readonly string[];
   /** The data as it was before this release changed it. */
   readonly points: readonly RestorePoint[];
+  /** A deployer has removed the stack. The release stays for its restore points, until an admin removes the stack. */
+  readonly isKept?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -300,6 +302,7 @@ function createBaseRelease(): Release {
     awaitsStart: undefined,
     pending: [],
     points: [],
+    isKept: undefined,
   };
 }
 
@@ -358,6 +361,9 @@ export const Release = {
     }
     for (const v of message.points) {
       RestorePoint.encode(v!, writer.uint32(11682).fork()).ldelim();
+    }
+    if (message.isKept !== undefined) {
+      writer.uint32(11848).bool(message.isKept);
     }
     writeUnknown(message, writer);
     return writer;
@@ -496,6 +502,13 @@ export const Release = {
 
           message.points.push(RestorePoint.decode(reader, reader.uint32()));
           continue;
+        case 1481:
+          if (tag !== 11848) {
+            break;
+          }
+
+          message.isKept = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -533,6 +546,7 @@ export const Release = {
     message.awaitsStart = object.awaitsStart ?? undefined;
     message.pending = object.pending?.map((e) => e) || [];
     message.points = object.points?.map((e) => RestorePoint.fromPartial(e)) || [];
+    message.isKept = object.isKept ?? undefined;
     return message;
   },
 };

@@ -19,7 +19,9 @@ export function forgetRemovedStacks(view: View): readonly Write[] {
   const isDown = (name: string): boolean => view.table("project").get(name) !== undefined && hasConfig(view, name);
   const idle = [...view.table("project").all()].filter(({ id }) => !existing.has(id));
   const evicted = evictedAmong(view, idle);
-  const releases = [...view.table("release").all()].filter(({ stack }) => !existing.has(stack) && !isDown(stack));
+  const releases = [...view.table("release").all()].filter(
+    ({ stack, isKept }) => !isKept && !existing.has(stack) && !isDown(stack),
+  );
   let storedBytes = 0;
   const writes = [
     ...releases.map(

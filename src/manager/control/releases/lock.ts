@@ -4,7 +4,7 @@
 import { SwarmError } from "../../../base/index.ts";
 import type { ProjectDeclaration } from "../../../gen/skep/v1/projects.ts";
 import { type ReleaseOrigin, StackLock } from "../../../gen/skep/v1/releases.ts";
-import { previewOf, type Transaction, type View } from "../../../store/index.ts";
+import { previewOf, releasesOf, type Transaction, type View } from "../../../store/index.ts";
 import { deployerOf } from "../access/confinement/guard.ts";
 import { lookAgainAtSites } from "../certificates/look-again.ts";
 import { openPreview, type PreviewRequest } from "../previews/open.ts";
@@ -58,6 +58,7 @@ export function takeLock(
   }
   noteRun(tx, id, run, nowMs);
   confirmRelease(tx, stack, request.recovered);
+  if (isRemoval && !present) keepPointsForAdmin(tx, id);
   // The release of a partial deploy takes in the other services as they are, with changes that its commit lacks.
   const isDirty = origin.isDirty || (request.isPartial === true && hasManualSpecs(stack));
   tx.put(
@@ -75,6 +76,13 @@ export function takeLock(
   // A deploy that changes no service makes no other write.
   for (const service of stack.services.values()) lookAgainAtSites(tx, service.id, nowMs);
   return undefined;
+}
+
+/** A removed stack loses its releases, and so its restore points. Only an admin's removal may do that. */
+function keepPointsForAdmin(tx: Transaction, stack: string): void {
+  const releases = releasesOf(tx, stack);
+  const isKept = (deployerOf(tx) !== undefined && releases.some(({ points }) => points.length > 0)) || undefined;
+  for (const release of releases) if (release.isKept !== isKept) tx.put("release", { ...release, isKept });
 }
 
 export const heldError = (text: string) => new SwarmError("FailedPrecondition", text, { code: "stack-held" });

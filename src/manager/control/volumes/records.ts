@@ -19,6 +19,7 @@ import {
   stateOf,
 } from "../../../model/index.ts";
 import { dataUserOf, nameKey, type Transaction, type View } from "../../../store/index.ts";
+import { deployerOf } from "../access/confinement/guard.ts";
 import type { Writes } from "../requests/write.ts";
 import { type Converted, finishConversion } from "./conversion.ts";
 import { nodesWriting, volumeUsers } from "./users.ts";
@@ -55,12 +56,15 @@ export class VolumeRecords {
    * Accepts that a task started without the data, a copy that replaced the home's, and the failure of a move that a
    * user asked for. Another failure stays, because it lets the tasks run on a home that they must leave.
    * It also forgets the anonymous volumes of removed services, and the diverged copies that no replica writes any more.
-   * A converted directory gets its home back.
+   * A converted directory gets its home back. An admin also accepts that a deployer has turned the backups off.
    */
   async dismiss(requestId: string, name: string): Promise<void> {
     await this.#writes.once(requestId, (tx) => {
       const row = tx.table("volume").get(name);
       const replicas = tx.table("replicaCopies").get(name);
+      const backup = tx.table("backup").get(name);
+      if (backup?.isStoppedByDeployer && !deployerOf(tx))
+        tx.put("backup", { ...backup, isStoppedByDeployer: undefined });
       if (replicas) putReplicaCopies(tx, replicaTransitions.dismissed(replicas));
       if (row === undefined && replicas) return name;
       if (row === undefined) throw new SwarmError("NotFound", `volume ${name} has no home`);

@@ -59,8 +59,8 @@ export function listBackups(view: View, nowMs: number, names?: readonly string[]
   };
 }
 
-function projectOf(view: View, { service, row, checkout }: BackupPlan): string {
-  return (service && stackOf(specOf(view, service))) || (row?.stack ?? checkout?.stack ?? "");
+function projectOf(view: View, { service, row, checkout, record }: BackupPlan): string {
+  return (service && stackOf(specOf(view, service))) || (row?.stack ?? checkout?.stack ?? record.stack ?? "");
 }
 
 export function areBackupsOn({ cluster }: View): boolean {

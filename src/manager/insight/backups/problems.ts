@@ -21,6 +21,22 @@ export const volumeBackupKinds = {
     about: "The scheduled backup of a volume is more than two hours overdue.",
     find: ({ Name }, swarm) => late(plansOf(swarm).get(Name), swarm),
   },
+  "backup-turned-off": {
+    about: "A deployer's label has ended the backups of a volume, or made them rarer than weekly.",
+    find({ Name }, swarm) {
+      const plan = plansOf(swarm).get(Name);
+      if (!plan?.record.isStoppedByDeployer) return undefined;
+      const outcome = plan.pattern ? "is backed up less than once a week" : "is no longer backed up";
+      return {
+        severity: "warning",
+        message: `Volume ${Name} ${outcome}, because a deployer has changed the backup labels of ${plan.service?.name ?? "its service"}. ${lastText(plan)}`,
+        remedies: [
+          "restore the labels, and deploy again",
+          `'skep volume dismiss ${shellQuote(Name)}' as an admin to accept it`,
+        ],
+      };
+    },
+  },
   "backup-data-lost": {
     about: "A volume or its dump has suddenly lost most of its data. The earlier backups are kept.",
     find({ Name }, swarm) {

@@ -63,3 +63,23 @@ test("the commands of a dump are hidden from a caller that does not manage the s
   for (const path of ["/services/blog_sql", "/skep/v1/services/blog_sql/explain", "/skep/v1/backups"])
     expect(JSON.stringify(await carol(`GET ${path}`))).not.toContain("-pSECRET");
 });
+
+test("a deployer's removal spares a volume whose pool has its restore points, and fails", async () => {
+  const { carol, admin, writer, addCopy, node } = await withBackups();
+  const removed: string[] = [];
+  const remove = async (_: string, names: readonly string[]) => {
+    removed.push(...names);
+    return { removed: names, errors: [] };
+  };
+  node.parts.volumes = { ...(node.parts.volumes ?? expect.unreachable()), remove };
+  for (const name of ["shop_db", "shop_web"]) await admin(`DELETE /services/${name}`);
+  const row = Volume.fromPartial({ id: "shop_rows", home: workerId, stack: "shop", pool: { nodeId: workerId } });
+  await writer.update((tx) => tx.put("volume", row));
+  addCopy({ name: "shop_rows", labels: inStack("shop") });
+  const Errors = [expect.stringContaining("shop_rows was kept, because it has restore points")];
+  expect((await carol("POST /skep/v1/stacks/shop/volumes/prune")).json).toMatchObject([{ Errors }]);
+  expect((await carol("DELETE /skep/v1/volumes/shop_rows")).json).toMatchObject({ Errors });
+  expect(removed).toEqual([]);
+  await admin("DELETE /skep/v1/volumes/shop_rows");
+  expect(removed).toEqual(["shop_rows"]);
+});

@@ -1,17 +1,19 @@
 // A swarm in memory with backups and the projects of two clients, and callers with credentials.
 
+import { text } from "node:stream/consumers";
 import { expect } from "vitest";
 import { engineHttp } from "../../../../src/api/host/engine.ts";
 import type { Caller } from "../../../../src/api/index.ts";
 import type { SystemStatus } from "../../../../src/docker/index.ts";
 import { handleEmbedded } from "../../../../src/engine/index.ts";
-import { apiOf, commandLineOf } from "../../../cli/support/cluster.ts";
+import { apiOf, apiTransport, commandLineOf } from "../../../cli/support/cluster.ts";
 import { SimCluster } from "../../../simulator/cluster/index.ts";
 
 export type Agency = Awaited<ReturnType<typeof startAgency>>;
 
 interface Project {
   readonly port?: number;
+  readonly dbImage?: number;
   /** Further lines of the service `db`. */
   readonly db?: string;
   /** Further services. */
@@ -19,7 +21,10 @@ interface Project {
 }
 
 /** Every name and value of a project has the project's name in it. */
-function fileOf(name: string, { port = name === "shop" ? 8001 : 8002, db = "", more = "" }: Project): string {
+function fileOf(
+  name: string,
+  { port = name === "shop" ? 8001 : 8002, dbImage = 1, db = "", more = "" }: Project,
+): string {
   return `name: ${name}
 services:
   web:
@@ -28,9 +33,9 @@ services:
     ports: ["${port}:80"]
     secrets: [key]
     configs: [page]
-    deploy: {labels: {skep.http: "http://${name}.example.com:80"}}
+    deploy: {labels: {skep.http: "http://${name.replace("_", "-")}.example.com:80"}}
   db:
-    image: ${name}-db:1
+    image: ${name}-db:${dbImage}
     volumes: ["data:/data"]
     ${db}
   ${more}
@@ -84,5 +89,32 @@ export async function startAgency({ level }: { readonly level?: number } = {}) {
       Warnings,
     } as unknown as SystemStatus;
   };
-  return { cluster, engine, api: apiOf(cluster, undefined, fetch, status), callerOf, skep, ok };
+  const api = apiOf(cluster, undefined, fetch, status);
+
+  async function get(user: string, path: string): Promise<string> {
+    const send = apiTransport(api, callerOf(user));
+    const reading = send({ kind: "unix", path: "" }, { method: "GET", path, headers: {} });
+    return cluster.do(reading.then(({ body }) => text(body)));
+  }
+
+  return {
+    cluster,
+    engine,
+    api,
+    callerOf,
+    skep,
+    ok,
+    get,
+    /** A volume's content is a word. */
+    write: (volume: string, word: string): void => {
+      const directory = disk?.directoryOf(volume) ?? expect.unreachable(`no volume ${volume}`);
+      directory.content = { count: 1, lastWriter: word, lastWriteMs: cluster.clock.now() };
+    },
+    read: (volume: string) => disk?.directoryOf(volume)?.content.lastWriter,
+    volumes: () =>
+      engine.namedVolumes
+        .describe([])
+        .map(({ name }) => name)
+        .sort(),
+  };
 }

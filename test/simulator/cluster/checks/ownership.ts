@@ -181,6 +181,7 @@ const owners: Readonly<
       pending: ["control"],
       // The transaction that records a restore also ends its step of a rollback.
       points: ["control", "backups", "mover"],
+      isKept: ["control"],
       previous: ["control"],
       files: ["control"],
     },
@@ -354,6 +355,7 @@ const owners: Readonly<
       loss: ["backups", "mover"],
       cleanup: ["backups"],
       formerKeep: ["backups"],
+      isStoppedByDeployer: ["backups", "control"],
       restored: ["mover"],
       restoredSnapshot: ["backups", "mover"],
       last: ["backups"],
@@ -377,7 +379,7 @@ const owners: Readonly<
     },
   },
   journal: { creates: ["control"], deletes: ["control"], fields: { value: ["control"] } },
-  credential: { creates: ["control"], deletes: ["control"], fields: { rights: ["control"] } },
+  credential: { creates: ["control"], deletes: ["control"], fields: { rights: ["control"], expiresAt: ["control"] } },
   audit: {
     creates: ["control", "mover", "backups"],
     deletes: [],

@@ -95,7 +95,7 @@ export class Reach {
     return stronger && `of the service ${stronger.annotations?.name}, which has more permissions than you,`;
   }
 
-  /** The stacks of others that have an object or a credential. */
+  /** The stacks of others that have an object, a backup or a credential. */
   get otherStacks(): readonly string[] {
     const { view } = this;
     this.#otherStacks ??= [
@@ -103,6 +103,7 @@ export class Reach {
         ...this.usersOf(() => true).map(stackOf),
         ...[...view.table("network").all()].map(({ labels }) => stackIn(labels)),
         ...payloadKinds.flatMap((kind) => [...view.table(kind).all()].map(({ spec }) => stackOf(spec))),
+        ...[...view.table("backup").all()].map(({ stack }) => stack || undefined),
         ...[...view.table("credential").all()].flatMap(({ rights }) => rights?.stacks ?? []),
       ]),
     ].flatMap((stack) => (stack === undefined || isStackPattern(stack) || this.manages(stack) ? [] : stack));

@@ -105,15 +105,21 @@ export function stackOfService(view: View, id: string): string | undefined {
 function stackOfVolume(view: View, name: string): string | undefined {
   const row = view.table("volume").get(name);
   const [service] = view.table("service").by("name", nameKey(row?.service ?? ""));
-  return (service && stackOfService(view, service.id)) ?? row?.stack ?? row?.keptAt?.stack;
+  return (
+    (service && stackOfService(view, service.id)) ??
+    row?.stack ??
+    row?.keptAt?.stack ??
+    view.table("backup").get(name)?.stack
+  );
 }
 
-/** The stacks that have a spec, a record or a credential. */
+/** The stacks that have a spec, a record, a backup or a credential. */
 export const stacksIn = derived((view): readonly string[] => [
   ...new Set([
     ...Iterator.from(view.table("revision").all()).flatMap(({ spec }) => [stackOf(spec) ?? []].flat()),
     ...Iterator.from(view.table("project").all()).map(({ id }) => id),
     ...Iterator.from(view.table("stack").all()).map(({ id }) => id),
+    ...Iterator.from(view.table("backup").all()).flatMap(({ stack }) => (stack ? [stack] : [])),
     ...Iterator.from(view.table("credential").all()).flatMap(({ rights }) => rights?.stacks ?? []),
   ]),
 ]);

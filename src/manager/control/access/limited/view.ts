@@ -12,7 +12,16 @@ import { filteredView, type RowFilters, type TableName, type View } from "../../
 import { Sight } from "./sight.ts";
 
 /** The tables that decide whose a row is. */
-const deciding: readonly TableName[] = ["service", "revision", "stack", "project", "tombstone", "volume", "credential"];
+const deciding: readonly TableName[] = [
+  "service",
+  "revision",
+  "stack",
+  "project",
+  "tombstone",
+  "volume",
+  "backup",
+  "credential",
+];
 
 export function limitedView(whole: View, credential: Credential): View {
   return filteredView(whole, (view) => filtersFor(new Sight(view, credential)), deciding);
