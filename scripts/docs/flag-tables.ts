@@ -25,7 +25,7 @@ interface FlagSet {
 
 /** Fewer flags are easier to read in place than behind a link. */
 const setFlagsMin = 8;
-const commonUsesMin = 3;
+const commonUsesMin = 2;
 
 export class FlagTables {
   readonly #uses: readonly Use[];

@@ -9,7 +9,7 @@ import type { ApiModules } from "./modules.ts";
 
 export const heldActions = ["stop", "start", "restart"];
 
-/** @limit Stacks: time that `docker start` waits for a container that its node has kept stopped */
+/** The time that `docker start` waits for a container that its node has kept stopped. */
 const startWaitMs = 2 * 60_000;
 const pollMs = 100;
 

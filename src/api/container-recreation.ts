@@ -12,7 +12,7 @@ import type { ApiModules } from "./modules.ts";
 type Ask = (request: ApiRequest, path: string) => Promise<ApiResponse>;
 
 const taskNameLabel = "com.docker.swarm.task.name";
-/** @limit Stacks: time that a tool which recreates a container waits for the service's new one */
+/** The time that a tool which recreates a container waits for the service's new one. */
 const waitMaxMs = 2 * 60_000;
 const pollMs = 200;
 

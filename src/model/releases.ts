@@ -6,7 +6,7 @@
  */
 export type ReleaseResult = "deploying" | "converged" | "failed" | "rolled back" | "interrupted" | "superseded";
 
-/** @limit Stacks: time before an unresponsive deploy loses its stack lock */
+/** The time before an unresponsive deploy loses its stack lock. */
 export const lockLeaseMs = 30_000;
 
 /** @limit Stacks: characters in a release's message or commit subject */

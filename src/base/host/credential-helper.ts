@@ -6,7 +6,7 @@ import { parseGoFields } from "../json.ts";
 import type { AskCredentialHelper, RegistryCredentials } from "../registry-credentials.ts";
 import { runProgram } from "./run-program.ts";
 
-/** @limit Images: timeout for a credential helper */
+/** The timeout for a credential helper. */
 const helperTimeoutMs = 10_000;
 const answerBytesMax = 64 * 1024;
 /** It has no slash, so only programs in PATH can run. */

@@ -50,7 +50,7 @@ export interface BoardUpdate extends Partial<Omit<Board, keyof Tables>> {
   readonly journal?: { readonly events: readonly BoardEvent[]; readonly untilMs: number };
 }
 
-/** @limit Logs and dashboards: events that a dashboard keeps */
+/** The most events that a dashboard keeps. */
 const eventsMax = 500;
 const tableNames = ["nodes", "services", "tasks", "networks", "volumes", "problems"] as const;
 

@@ -16,7 +16,7 @@ import { SourceLost } from "./source.ts";
 type Env = Readonly<Record<string, string | undefined>>;
 
 const outputBytesMax = 16 * 1024 * 1024;
-/** @limit Images: response timeout of the build engine, except during a build or an export */
+/** The response timeout of the build engine, except during a build or an export. */
 const answerMs = 120_000;
 /** The time that `compose up` gives the build engine to list its builds. */
 const tagsTimeoutMs = 10_000;

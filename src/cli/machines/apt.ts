@@ -1,6 +1,6 @@
 // Shell functions that run apt and dpkg on a host that may be busy installing its own updates.
 
-/** @limit Requests: timeout for the package manager of a host */
+/** The timeout for the package manager of a host. */
 const lockWaitMs = 10 * 60_000;
 
 /**

@@ -26,7 +26,7 @@ export const packageBytesMax = 256 * 1024 * 1024;
 
 /**
  * Enough for a package at 300 kbit/s.
- * @limit Requests: timeout for uploading and installing Skep on a host
+ * The timeout for uploading and installing Skep on a host.
  */
 export const transferMs = 30 * 60_000;
 

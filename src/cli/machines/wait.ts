@@ -8,7 +8,7 @@ const pollMs = 250;
 
 /**
  * A new manager first gets a copy of the whole store.
- * @limit Requests: timeout for an added node to become ready
+ * The timeout for an added node to become ready.
  */
 export const readyMs = 120_000;
 

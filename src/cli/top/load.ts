@@ -19,7 +19,7 @@ const logRetryMs = 2_000;
  * @limit Logs and dashboards: log lines that `skep top` keeps
  */
 const logLinesMax = 2_000;
-/** @limit Logs and dashboards: characters of each log line in `skep top` */
+/** The most characters of each log line in `skep top`. */
 const logLineLengthMax = 16_384;
 
 /** Gives each newer state of the data. */

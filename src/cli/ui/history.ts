@@ -17,7 +17,7 @@ import type { FailedRequests, Period, RequestGroup, Timeline } from "./messages.
 
 /** A month then has a point for each hour, and a day one for every two minutes. */
 const pointsMax = 750;
-/** @limit Logs and dashboards: entries of the journal that `skep ui` reads for a chart or a period */
+/** The most journal entries that `skep ui` reads for a chart or a period. */
 const entriesMax = 1_000;
 /** @limit Logs and dashboards: URLs with failed or slow requests that `skep ui` lists for a period */
 const groupsMax = 200;

@@ -18,7 +18,7 @@ import { isDamaged } from "./check-scope.ts";
 import type { BackupModules } from "./modules.ts";
 import { Target } from "./target.ts";
 
-/** @limit Backups: time that `backup forget` waits for a running backup or check */
+/** The time that `backup forget` waits for a running backup or check. */
 const busyMs = 60_000;
 const pollMs = 250;
 

@@ -4,7 +4,7 @@ import type { Usage } from "../../docker/index.ts";
 import { megabytes } from "../../model/index.ts";
 import { type BackupPlan, type View } from "../../store/index.ts";
 
-/** @limit Backups: free memory that the test of a dump needs, besides twice what its database uses */
+/** The free memory that the test of a dump needs, besides twice what its database uses. */
 const spareBytes = 256 * 1024 * 1024;
 
 /** Why the volume's home cannot load its dump now. `usage`: of that node. The node checks its disk itself. */

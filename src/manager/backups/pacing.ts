@@ -6,7 +6,7 @@ import type { Clock } from "../../base/index.ts";
 /** @limit Backups: retries of an interrupted backup before it fails */
 const repeatsMax = 3;
 const repeatAfterMs = 5_000;
-/** @limit Backups: time for which the failed upload of a restore point is retried */
+/** The time for which the failed upload of a restore point is retried. */
 const uploadRetryMs = 15 * 60_000;
 const listEveryMs = 30 * 60_000;
 

@@ -12,7 +12,7 @@ import type { Fault } from "./failures.ts";
 const appearMs = 8 * 60_000;
 /**
  * It ends before a deploy stops waiting. The order stays, and the leader keeps looking.
- * @limit Sites: time for a DNS-01 record to appear, with `--acme-dns-wait on`
+ * The time for a DNS-01 record to appear, with `--acme-dns-wait on`.
  */
 const appearSoonMs = 270_000;
 /** After this time, a waiting deploy says which name servers lack the record. */
@@ -24,7 +24,7 @@ const tellAfterMs = 30_000;
 const spreadFirstMs = 30_000;
 /** The maximum wait for a visible DNS-01 record to reach all locations. */
 const spreadMaxMs = 4 * 60_000;
-/** @limit Sites: wait for a DNS-01 record if the leader cannot ask the zone's name servers */
+/** The wait for a DNS-01 record if the leader cannot ask the zone's name servers. */
 const unseenWaitMs = 2 * 60_000;
 const nameServersMax = 8;
 const unseenAdvice =

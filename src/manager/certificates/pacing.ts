@@ -17,7 +17,7 @@ export interface Confirmations {
 const firstConfirmationWaitMs = 2 * 60_000;
 /** A renewal waits less, because a silent node still serves the name. */
 const renewalConfirmationWaitMs = 20_000;
-/** @limit Sites: timeout for the CA to complete an order */
+/** The timeout for the CA to complete an order. */
 const orderTimeoutMs = 10 * 60_000;
 const confirmationPollMs = 250;
 const orderPoll = { firstMs: 250, maxMs: 10_000 };

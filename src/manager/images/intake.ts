@@ -27,7 +27,7 @@ import type { ImageReplica } from "./replica.ts";
 
 /** @limit Images: concurrent layer uploads per stack */
 const uploadsMax = 8;
-/** @limit Images: idle timeout of an upload */
+/** The idle timeout of an upload. */
 const idleMs = 120_000;
 /** Shorter than the time in which a forwarded request must be answered. */
 const answerMs = 10_000;

@@ -7,10 +7,7 @@ import { specOf, type View } from "../../store/index.ts";
 import { blockerOf } from "./subjects.ts";
 import { allSteps, subjectOf, survey } from "./survey.ts";
 
-/**
- * A plan ends after this many steps.
- * @limit Services: steps in the plan of a rebalance
- */
+/** A plan ends after this many steps. */
 const plannedMax = 1_000;
 
 export interface RebalancePlan {

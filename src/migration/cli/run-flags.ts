@@ -7,7 +7,7 @@ import { hostFlags } from "./connect.ts";
 
 /** Groups that migrate at once, by default. */
 export const groupsAtOnce = 32;
-/** @limit Migration: default timeout for each step of a group, plus the start period or stop grace period */
+/** The default timeout for each step of a group, plus the start period or stop grace period. */
 export const stepTimeoutMs = 120_000;
 
 export const runFlags = {

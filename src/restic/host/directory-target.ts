@@ -4,7 +4,7 @@ import { readFile } from "node:fs/promises";
 import { runProgram } from "../../base/host/index.ts";
 import { SwarmError } from "../../base/index.ts";
 
-/** @limit Backups: timeout for an unresponsive target directory */
+/** The timeout for an unresponsive target directory. */
 const lookMsMax = 30_000;
 
 /** `repository` must be in the directory. That tells the shared directory from another disk at the same path. */

@@ -59,7 +59,7 @@ import { type Invocation, runRestic, sourceCommand } from "./process.ts";
 import { featureSetting, findRestic, requireSsh, usualDirectories } from "./program.ts";
 import { Scratch, type ScratchPlace } from "./scratch.ts";
 
-/** @limit Backups: timeout for a repository that another restic process has locked */
+/** The timeout for a repository that another restic process has locked. */
 const lockMsMax = 60_000;
 const lockRetryMs = 5_000;
 /** Any further locks of a repository count as unreadable. */

@@ -14,9 +14,9 @@ import type { HostFiles } from "../volumes/copies.ts";
 import type { Bytes } from "../volumes/transfer/files.ts";
 import { loadContainer } from "./load-container.ts";
 
-/** @limit Backups: wait of a load for its empty database to listen */
+/** How long a load waits for its empty database to listen. */
 const listenMs = 300_000;
-/** @limit Backups: seconds for a loaded database to stop */
+/** The time that a loaded database has to stop. */
 const stopSeconds = 300;
 const pollMs = 250;
 const complaintLengthMax = 400;

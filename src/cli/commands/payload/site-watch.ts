@@ -10,7 +10,7 @@ import { retryDuringOutage } from "../../progress/wait.ts";
 
 /**
  * The leader ignores the first seconds of a new task, and a proxy reports every 2 s.
- * @limit Sites: time that `secret rotate` and `config rotate` watch the responses of sites
+ * The time that `secret rotate` and `config rotate` watch the responses of sites.
  */
 const watchMs = 10_000;
 

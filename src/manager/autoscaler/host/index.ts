@@ -5,7 +5,7 @@ import { get as getTls } from "node:https";
 import { childController, readAll } from "../../../base/index.ts";
 import type { HttpGet } from "../prometheus.ts";
 
-/** @limit Services: timeout for an autoscaling query */
+/** The timeout for an autoscaling query. */
 const queryTimeoutMs = 5_000;
 /** @limit Services: size of the response to an autoscaling query */
 const queryAnswerBytesMax = 256 * 1024;

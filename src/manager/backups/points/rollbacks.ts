@@ -29,7 +29,7 @@ import type { Recovery } from "../recovery/index.ts";
 
 const pollMs = 100;
 const retryMs = 3_000;
-/** @limit Stacks: time for which a rollback retries the restore of its data, while a node or the target is unavailable */
+/** The time for which a rollback retries the restore of its data, while a node or the target is unavailable. */
 const retryMaxMs = 2 * 60_000;
 const jobsMax = 16;
 const errorLengthMax = 400;

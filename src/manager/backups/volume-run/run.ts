@@ -25,10 +25,10 @@ import { Home, type Member } from "./home.ts";
 import { type Instant, lacksRoom, type Outcome, outcomeOf, type Report } from "./outcome.ts";
 import { RemovedCopy, Uploads } from "./uploads.ts";
 
-/** @limit Backups: time that a dump waits for a running task */
+/** The time that a dump waits for a running task. */
 const taskWaitMs = 120_000;
 const pollMs = 500;
-/** @limit Backups: time that a restore point waits for the target to respond */
+/** The time that a restore point waits for the target to respond. */
 const claimWaitMs = 30_000;
 
 const roomRemedy =

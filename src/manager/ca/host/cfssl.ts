@@ -12,7 +12,7 @@ import { requestedKey } from "./x509.ts";
 
 /**
  * Both bounds are Docker's.
- * @limit Nodes: timeout for an external CA
+ * The timeout for an external CA.
  */
 const requestTimeoutMs = 5_000;
 const responseBytesMax = 256 * 1024;

@@ -14,7 +14,7 @@ import type { View } from "../../../store/index.ts";
 import { versionsOf } from "../payloads/versions.ts";
 import { refuseInDrill } from "./drill.ts";
 
-/** @limit Notifications: webhook timeout */
+/** The webhook timeout. */
 const answerMs = 10_000;
 const unknownIssuerCodes =
   /^(UNABLE_TO_VERIFY_LEAF_SIGNATURE|UNABLE_TO_GET_ISSUER_CERT_LOCALLY|SELF_SIGNED_CERT_IN_CHAIN|DEPTH_ZERO_SELF_SIGNED_CERT)$/;

@@ -28,7 +28,7 @@ const checkEveryMs = 500;
 const errorLengthMax = 500;
 /** A refused step is repeated for this long, because the allocator frees a port a moment after the step before. */
 const refusalWaitMs = 5_000;
-/** @limit Stacks: time that a rollback waits for its services after a step */
+/** The time that a rollback waits for its services after a step. */
 const stepWaitMaxMs = 60 * 60_000;
 const overdue = { result: "failed", error: "the services did not converge within an hour" } as const;
 

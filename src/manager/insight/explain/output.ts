@@ -26,7 +26,7 @@ export const outputLinesMax = 40;
 const readLinesMax = 400;
 /** The frames of a stack trace that stay. A long trace would push its error out of the last lines. */
 const framesMax = 3;
-/** @limit Logs and dashboards: characters in each line of output in `service explain` */
+/** The most characters in each line of output in `service explain`. */
 export const outputLineMax = 300;
 /** The characters of each line that are searched for secrets. Masks shorten a line, so this is more than is shown. */
 const searchedMax = 1_000;

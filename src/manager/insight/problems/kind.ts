@@ -44,8 +44,5 @@ export interface ProblemReport {
   readonly includes?: string;
 }
 
-/**
- * A node may take this long to join, and a task may wait for its node, before that is a problem.
- * @limit Logs and dashboards: time before a joining node or a pending task is reported as a problem
- */
+/** A node may take this long to join, and a task may wait for its node, before that is a problem. */
 export const startGraceMs = 60_000;

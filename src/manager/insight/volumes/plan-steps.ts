@@ -30,7 +30,7 @@ import { volumesListedMax } from "./data.ts";
 
 /**
  * Each trial of a move ranks every node. The volumes of further slots count as waiting.
- * @limit Volumes: moves that one plan simulates; further volumes appear as waiting
+ * The most moves that one plan simulates; further volumes appear as waiting.
  */
 const movesTriedMax = 100;
 const worstFirst: readonly DataStep["Effect"][] = [

@@ -25,10 +25,7 @@ import type { Bytes, PipeEnd } from "./pipes.ts";
 const resendMs = 1_000;
 /** A node that answers no order for this long has failed the step. */
 const responseTimeoutMs = 20_000;
-/**
- * The longest step without a pipe, such as the listing or the flush of a volume.
- * @limit Volumes: timeout for listing, verifying or flushing a volume
- */
+/** The longest step without a pipe, such as the listing or the flush of a volume. */
 const stepTimeoutMs = 60 * 60_000;
 
 /** The node bounds these steps, which take as long as the backup target or the disk needs. */

@@ -7,10 +7,7 @@ import { type Clock, childController, orAborted, SwarmError, sleep, Wake } from 
 
 export type Bytes = AsyncIterable<Uint8Array>;
 
-/**
- * Pipes that carry no byte for this long have stalled.
- * @limit Volumes: timeout for a stalled transfer
- */
+/** Pipes that carry no byte for this long have stalled. */
 const stallMs = 5 * 60_000;
 const stallCheckMs = 10_000;
 /** After one end has failed, the nodes have this long to give their own reasons. */

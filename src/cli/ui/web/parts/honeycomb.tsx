@@ -14,10 +14,7 @@ const healthLabels: Readonly<Record<Health, string>> = {
   idle: "stopping",
 };
 
-/**
- * The most cells shown. Above this number, running tasks are left out first.
- * @limit Logs and dashboards: tasks that `skep ui` draws for a node
- */
+/** The most cells shown. Above this number, running tasks are left out first. */
 const cellsMax = 600;
 const cellWidth = 24;
 const rowHeight = 21;
