@@ -72,6 +72,8 @@ type ConfirmedRestore = SnapshotRestore & {
   replace?: boolean;
   /** Fails unless the nodes confirm that the data is lost. */
   ifLost?: boolean;
+  /** For a restore with `ifLost`: the snapshot has the kind `standby`. */
+  standby?: boolean;
   /** For a restore with `ifLost`: a JSON list of `SNAPSHOT:VOLUME`. All are restored onto one node, or none is. */
   with?: string;
   /** `as` names an existing volume or directory, whose data is replaced. */

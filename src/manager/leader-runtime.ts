@@ -66,6 +66,7 @@ import {
 } from "./usage/index.ts";
 import { Mover } from "./volumes/mover/index.ts";
 import { PoolLoop } from "./volumes/pools/index.ts";
+import { Promoter } from "./volumes/promotion/index.ts";
 import { StandbyLoop } from "./volumes/standby/index.ts";
 import { Archives, Copier, TransferJobs } from "./volumes/transfer/index.ts";
 import { VolumeMeter, WarningLoop } from "./warnings/index.ts";
@@ -182,7 +183,9 @@ export class LeaderRuntime {
     const problems = (ageMaxMs?: number) => publicProblemsInTurns(control, modules.clock.now(), ageMaxMs);
     const journal = new JournalRecorder({ ...modulesOf("journal"), time, problems });
     const core = { signal, volumes, copier, jobs: this.transfers, hooks: control.hooks, journal };
-    this.mover = new Mover({ ...modulesOf("mover"), ...core });
+    const promoter = new Promoter({ ...modulesOf("mover"), ...core });
+    const cycleNow: StandbyLoop["cycleNow"] = (...request) => this.standbys.cycleNow(...request);
+    this.mover = new Mover({ ...modulesOf("mover"), ...core, promoter, standbys: { cycleNow } });
     this.archives = new Archives({ ...modulesOf("mover"), ...core, moves: this.mover });
     this.pastUsage =
       modules.usageCopy &&
@@ -204,6 +207,7 @@ export class LeaderRuntime {
       calls: this.dispatcher.calls,
       logins: control.logins,
       webhooks: control.webhooks,
+      promoter,
       archives: this.archives,
       locks: this.archives.locks,
       confirmations: proxies.confirmations.bind(proxies),

@@ -106,6 +106,17 @@ export class SimPools {
       stagedSize: () => undefined,
       install: refuse,
       installed: async () => undefined,
+      promote: ({ id, pool, snapshot, members }) =>
+        program.call(async () => {
+          const { files = {} } = this.pools.get(pool)?.subvolumes.get(snapshotName(snapshot)) ?? {};
+          for (const { aside, ...member } of members) {
+            const [own, other] = [member.id, aside?.id ?? ""].map((name) => this.disk.directoryOf(name));
+            if (own && other && find(member.id)) other.content = own.content;
+            if (own) own.content = files[member.id] ?? noWrites;
+            forget(member.id);
+            this.members.push({ ...member, pool, promotion: { id, aside: aside?.id } });
+          }
+        }),
       discard: done,
       discardAllBut: done,
       whileRemovable: async (id, remove) => {

@@ -6,7 +6,7 @@ import type { VolumeNode } from "../volumes/volume.ts";
 export interface SnapshotInfo {
   readonly ID: string;
   readonly Time: string;
-  /** `files`, `dump`, `state`, or `local` for a restore point in a pool, which has no generation and no size. */
+  /** `files`, `dump`, `state`, `standby`, or `local` for a restore point in a pool, which has no generation and no size. */
   readonly Kind: string;
   readonly Generation: number;
   /** The length of its files. */

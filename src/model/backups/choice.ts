@@ -14,6 +14,8 @@ export interface SnapshotChoice {
 export interface SnapshotRestoreRequest {
   readonly volume: string;
   readonly choice?: SnapshotChoice;
+  /** The choice is a standby's snapshot from the list of lost volumes. */
+  readonly isFromStandby?: boolean;
   /** The name of a new volume that gets the data instead. */
   readonly as?: string;
   /** `as` names an existing volume, whose data is replaced. */

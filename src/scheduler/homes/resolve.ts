@@ -40,7 +40,7 @@ import {
   stateOf,
   unaskedNodesOf,
 } from "../../model/index.ts";
-import { boundVolumesOf, dataUserOf, nodeLevel, nodeNameById, type View } from "../../store/index.ts";
+import { boundVolumesOf, dataUserOf, nodeLevel, nodeNameById, standbyOf, type View } from "../../store/index.ts";
 import type { DataLocation } from "./decision.ts";
 import { adoptsDirectory } from "./directories.ts";
 import { lastPlacedTask } from "./history.ts";
@@ -207,7 +207,8 @@ function nodeThatUsed(view: View, task: Task, id: string): Node | undefined {
 }
 
 /** Finds the home after a restore of the swarm. */
-function resolveAfterRestore(view: View, row: Volume, evidence: Evidence): HomeResolution {
+function resolveAfterRestore(view: View, saved: Volume, evidence: Evidence): HomeResolution {
+  const row = withRolesChanged(view, saved, evidence.copies.get(saved.home));
   // The data may have moved since the backup. A home that does not respond stays the home, unless its host has
   // rejoined.
   const { nodeCopies, silent, waitedMs } = evidence;
@@ -217,8 +218,9 @@ function resolveAfterRestore(view: View, row: Volume, evidence: Evidence): HomeR
   const unasked = [...silent.map(({ id }) => id), ...(isRemoved ? [row.home] : [])];
   // A restored manager may have the id of the old one, on a host that may never have had the data.
   const isGone = evidence.copies.has(row.home) && evidence.copies.get(row.home) === undefined;
+  const current = nodeCopies.filter(({ copy }) => !copy.pool?.isReceiving);
   const candidates =
-    row.home === "" || isGone ? nodeCopies.filter(({ node }) => !staleNodesOf(row).includes(node.id)) : nodeCopies;
+    row.home === "" || isGone ? current.filter(({ node }) => !staleNodesOf(row).includes(node.id)) : current;
   const rejoined = nodeCopies.filter(
     ({ node, copy }) => isNewerNamesake(view, row, node) && !isFromEarlierDisk(row, copy),
   );
@@ -233,6 +235,13 @@ function resolveAfterRestore(view: View, row: Volume, evidence: Evidence): HomeR
     row: withCopies(view, verified, evidence),
     warning: isGuess ? warning : undefined,
   });
+}
+
+/** A saved home that has since become the standby has an old copy. Most likely the saved standby took its place. */
+function withRolesChanged(view: View, row: Volume, homeCopy: VolumeCopy | undefined): Volume {
+  if (!homeCopy?.pool?.isReceiving) return row;
+  const to = standbyOf(view, row)?.nodeId || "unknown";
+  return copyTransitions.homeChanged(row, view.table("node"), { by: "choice", to });
 }
 
 /** A move may have copied the former home's writes since the backup, but a replica or a failover has not. */

@@ -20,6 +20,7 @@ import { ExecBroker } from "../../../src/manager/exec/index.ts";
 import { createInsight, listPaths } from "../../../src/manager/insight/index.ts";
 import { UsageCollector } from "../../../src/manager/usage/index.ts";
 import { Mover } from "../../../src/manager/volumes/mover/index.ts";
+import { Promoter } from "../../../src/manager/volumes/promotion/index.ts";
 import { Archives, Copier, TransferJobs } from "../../../src/manager/volumes/transfer/index.ts";
 import { allowances } from "../../../src/model/index.ts";
 import { MemoryRestic } from "../../../src/restic/index.ts";
@@ -111,7 +112,9 @@ export class FuzzedSwarm {
     const environment = { ...loops, jobs: new TransferJobs({ ...loops, calls }), readIndex: async () => {} };
     const volumes = { list: async () => [], remove: async () => ({ removed: [], errors: [] }), prune: async () => [] };
     const copier = new Copier(environment);
-    const moves = new Mover({ ...loops, copier });
+    const promoter = new Promoter({ ...environment, volumes });
+    const standbys = { cycleNow: () => Promise.reject(new Error("no node responds")) };
+    const moves = new Mover({ ...environment, copier, promoter, standbys });
     const archives = new Archives({
       ...environment,
       copier,
@@ -133,7 +136,7 @@ export class FuzzedSwarm {
     const backups = new BackupLoop(backupModules);
     const keptBackups = new KeptBackups({ ...backupModules, archives, runs: backups });
     const intake = fuzzedIntake({ ...loops, signal: leading.signal });
-    const recovery = new Recovery({ ...environment, archives, volumes, taskAssignment });
+    const recovery = new Recovery({ ...environment, archives, promoter, volumes, taskAssignment });
     const logs = { subscribe: nothing };
     const images = {
       imageIntake: intake,

@@ -7,6 +7,7 @@ import childProcess, { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { openLog } from "../../../src/base/host/index.ts";
+import { StandbySnapshot } from "../../../src/gen/skep/v1/transfer.ts";
 import { formerPointsKeptMs } from "../../../src/model/index.ts";
 import { HostPools, HostVolumeFiles } from "../../../src/worker/host/index.ts";
 
@@ -59,6 +60,15 @@ const fill = (directory: string, text: string): string => {
 const old = fill("old", "old");
 const restored = fill("restored", "restored");
 
+const snapshot = StandbySnapshot.fromPartial({ epoch: 1, sequence: 1, members: [{ id: "rows" }] });
+const promote = (pools: HostPools) =>
+  pools.promote({
+    id: "p",
+    pool: "shop",
+    snapshot,
+    members: [{ id: "rows", path, aside: { id: "aside", path: `${root}/aside` } }],
+  });
+
 interface Operation {
   readonly prepare?: (pools: HostPools) => Promise<unknown>;
   readonly run: (pools: HostPools) => Promise<unknown>;
@@ -85,6 +95,26 @@ const operations: Record<string, Operation> = {
     },
     check: () =>
       assert.deepEqual([filesAt(path), filesAt("aside")], filesAt(path) === old ? [old, ""] : [restored, old]),
+  },
+  promote: {
+    async prepare(pools) {
+      const copy = pools.standbys.of("shop") ?? assert.fail();
+      sh(`cp -a restored/. ${path}/`);
+      await copy.exclusively(async () => {
+        const snapshots = [{ ...snapshot, uuid: await copy.take("1-1") }];
+        await copy.store({ id: "s", epoch: 1, isReceiving: true, snapshots });
+      }, signal);
+      sh(`cp -a old/. ${path}/`);
+    },
+    run: promote,
+    async check(pools) {
+      const files = () => [filesAt(path), filesAt("aside")];
+      if (filesAt(path) === old) {
+        assert.deepEqual(files(), [old, ""]);
+        await promote(pools);
+      }
+      assert.deepEqual(files(), [restored, old]);
+    },
   },
   remove: {
     run: (pools) => pools.whileRemovable("rows", () => fs.promises.rmdir(`${root}/volume`)),

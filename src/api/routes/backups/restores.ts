@@ -111,6 +111,8 @@ function decodeRequest({ id, query, control }: LeaderCall): SnapshotRestoreReque
   const node = query.get("node");
   const isOnlyIfLost = query.flag("ifLost");
   if (as !== "" && isOnlyIfLost) throw invalid("as and ifLost are mutually exclusive");
+  if (query.flag("standby") && (!isOnlyIfLost || node !== ""))
+    throw invalid("standby requires ifLost, and excludes node");
   if (as === id) throw invalid(`the name of --as must differ from ${printable(id)}`);
   return {
     volume: checkedId(id),
@@ -122,6 +124,7 @@ function decodeRequest({ id, query, control }: LeaderCall): SnapshotRestoreReque
     mayReplace: query.flag("replace"),
     overwrites: query.flag("overwrite"),
     isOnlyIfLost,
+    isFromStandby: query.flag("standby"),
   };
 }
 

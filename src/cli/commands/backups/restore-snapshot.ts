@@ -34,6 +34,7 @@ export async function restoreSnapshots(
   const query = {
     ...given,
     snapshot: first.plan.Snapshot.ID,
+    standby: first.plan.Snapshot.Kind === "standby" || undefined,
     homeIsOff: volumes.some(({ plan }) => plan.SilentHome !== undefined),
     with: others.length > 0 ? JSON.stringify(companions) : undefined,
   };
@@ -53,7 +54,8 @@ export async function restoreSnapshots(
       io,
     );
     io.stdout.write(`${typeof given["as"] === "string" ? given["as"] : name}\n`);
-    if (!quiet) io.stderr.write(`restored the ${snapshotText(plan.Snapshot, io.now())} on ${outcome.Hostname}\n`);
+    const place = query.standby ? "" : ` on ${outcome.Hostname}`;
+    if (!quiet) io.stderr.write(`restored the ${snapshotText(plan.Snapshot, io.now())}${place}\n`);
     if (outcome.Previous) io.stderr.write(previousDataText(outcome.Previous, outcome.Hostname));
   }
 }

@@ -34,9 +34,10 @@ export function parseAt(text: string, nowMs: number): number {
   throw new CliError(`invalid --at ${JSON.stringify(text.slice(0, 80))}: use ${forms}`);
 }
 
-/** `snapshot 1a2b3c4d from 2026-01-02T00:00:00Z (3 hours ago)` */
-export function snapshotText({ ID, Time }: SnapshotInfo, nowMs: number): string {
+/** `snapshot 1a2b3c4d from 2026-01-02T00:00:00Z (3 hours ago)`, or `standby on h2 with the data from …` */
+export function snapshotText({ ID, Time, Kind, Hostname }: SnapshotInfo, nowMs: number): string {
   const timeMs = Date.parse(Time);
   const age = timeMs > nowMs + 60_000 ? "in the future" : `${humanDuration(Math.max(0, nowMs - timeMs))} ago`;
-  return `snapshot ${shortSnapshotId(ID)} from ${snapshotTime(timeMs)} (${age.toLowerCase()})`;
+  const source = Kind === "standby" ? `standby on ${Hostname} with the data` : `snapshot ${shortSnapshotId(ID)}`;
+  return `${source} from ${snapshotTime(timeMs)} (${age.toLowerCase()})`;
 }

@@ -167,7 +167,11 @@ export interface PoolStatus {
     | number
     | undefined;
   /** For `measure`: about the part of `used_bytes` that only the pool's restore points take. Absent: unknown. */
-  readonly pointsBytes?: number | undefined;
+  readonly pointsBytes?:
+    | number
+    | undefined;
+  /** The pool is another node's standby, so this copy is older than the pool's newest snapshot. */
+  readonly isReceiving?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1012,6 +1016,7 @@ function createBasePoolStatus(): PoolStatus {
     pointCount: 0,
     keptUntilMs: undefined,
     pointsBytes: undefined,
+    isReceiving: undefined,
   };
 }
 
@@ -1040,6 +1045,9 @@ export const PoolStatus = {
     }
     if (message.pointsBytes !== undefined) {
       writer.uint32(64).uint64(message.pointsBytes);
+    }
+    if (message.isReceiving !== undefined) {
+      writer.uint32(160).bool(message.isReceiving);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1108,6 +1116,13 @@ export const PoolStatus = {
 
           message.pointsBytes = longToNumber(reader.uint64() as Long);
           continue;
+        case 20:
+          if (tag !== 160) {
+            break;
+          }
+
+          message.isReceiving = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1131,6 +1146,7 @@ export const PoolStatus = {
     message.pointCount = object.pointCount ?? 0;
     message.keptUntilMs = object.keptUntilMs ?? undefined;
     message.pointsBytes = object.pointsBytes ?? undefined;
+    message.isReceiving = object.isReceiving ?? undefined;
     return message;
   },
 };

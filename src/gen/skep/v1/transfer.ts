@@ -102,6 +102,8 @@ export const TransferStep = {
   STANDBY_DROP: 75,
   /** STANDBY_PROVIDE - On the standby. Fetches and keeps the images and project files of the tasks. */
   STANDBY_PROVIDE: 76,
+  /** STANDBY_PROMOTE - On the standby. Makes a snapshot the live data of the volume and its `companions`, in a new epoch. */
+  STANDBY_PROMOTE: 80,
 } as const;
 
 export type TransferStep = typeof TransferStep[keyof typeof TransferStep];
@@ -146,6 +148,7 @@ export namespace TransferStep {
   export type STANDBY_CONFIRM = typeof TransferStep.STANDBY_CONFIRM;
   export type STANDBY_DROP = typeof TransferStep.STANDBY_DROP;
   export type STANDBY_PROVIDE = typeof TransferStep.STANDBY_PROVIDE;
+  export type STANDBY_PROMOTE = typeof TransferStep.STANDBY_PROMOTE;
 }
 
 export const SendScope = {
@@ -581,7 +584,11 @@ export interface TransferResult {
     | boolean
     | undefined;
   /** The STANDBY steps. */
-  readonly standby?: StandbyReport | undefined;
+  readonly standby?:
+    | StandbyReport
+    | undefined;
+  /** STANDBY_PROMOTE. */
+  readonly promotion?: PromotionReport | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -592,6 +599,18 @@ export interface TransferResult_LabelsEntry {
 }
 
 export interface TransferResult_LeftPathsEntry {
+  readonly key: string;
+  readonly value: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface PromotionReport {
+  /** The new names of the node's older copies, by the ids that they had. */
+  readonly asides: { [key: string]: string };
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface PromotionReport_AsidesEntry {
   readonly key: string;
   readonly value: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
@@ -2910,6 +2929,7 @@ function createBaseTransferResult(): TransferResult {
     replicaHostnames: undefined,
     isHeld: undefined,
     standby: undefined,
+    promotion: undefined,
   };
 }
 
@@ -2998,6 +3018,9 @@ export const TransferResult = {
     }
     if (message.standby !== undefined) {
       StandbyReport.encode(message.standby, writer.uint32(11762).fork()).ldelim();
+    }
+    if (message.promotion !== undefined) {
+      PromotionReport.encode(message.promotion, writer.uint32(12002).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -3212,6 +3235,13 @@ export const TransferResult = {
 
           message.standby = StandbyReport.decode(reader, reader.uint32());
           continue;
+        case 1500:
+          if (tag !== 12002) {
+            break;
+          }
+
+          message.promotion = PromotionReport.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3271,6 +3301,9 @@ export const TransferResult = {
     message.isHeld = object.isHeld ?? undefined;
     message.standby = (object.standby !== undefined && object.standby !== null)
       ? StandbyReport.fromPartial(object.standby)
+      : undefined;
+    message.promotion = (object.promotion !== undefined && object.promotion !== null)
+      ? PromotionReport.fromPartial(object.promotion)
       : undefined;
     return message;
   },
@@ -3385,6 +3418,119 @@ export const TransferResult_LeftPathsEntry = {
   },
   fromPartial(object: DeepPartial<TransferResult_LeftPathsEntry>): TransferResult_LeftPathsEntry {
     const message = createBaseTransferResult_LeftPathsEntry() as any;
+    copyUnknown(object, message);
+    message.key = object.key ?? "";
+    message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBasePromotionReport(): PromotionReport {
+  return { asides: {} };
+}
+
+export const PromotionReport = {
+  encode(message: PromotionReport, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    Object.entries(message.asides).forEach(([key, value]) => {
+      PromotionReport_AsidesEntry.encode({ key: key as any, value }, writer.uint32(10).fork()).ldelim();
+    });
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): PromotionReport {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBasePromotionReport() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          const entry1 = PromotionReport_AsidesEntry.decode(reader, reader.uint32());
+          if (entry1.value !== undefined) {
+            message.asides[entry1.key] = entry1.value;
+          }
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<PromotionReport>): PromotionReport {
+    return PromotionReport.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<PromotionReport>): PromotionReport {
+    const message = createBasePromotionReport() as any;
+    copyUnknown(object, message);
+    message.asides = Object.entries(object.asides ?? {}).reduce<{ [key: string]: string }>((acc, [key, value]) => {
+      if (value !== undefined) {
+        acc[key] = globalThis.String(value);
+      }
+      return acc;
+    }, {});
+    return message;
+  },
+};
+
+function createBasePromotionReport_AsidesEntry(): PromotionReport_AsidesEntry {
+  return { key: "", value: "" };
+}
+
+export const PromotionReport_AsidesEntry = {
+  encode(message: PromotionReport_AsidesEntry, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== "") {
+      writer.uint32(18).string(message.value);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): PromotionReport_AsidesEntry {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBasePromotionReport_AsidesEntry() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.key = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.value = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<PromotionReport_AsidesEntry>): PromotionReport_AsidesEntry {
+    return PromotionReport_AsidesEntry.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<PromotionReport_AsidesEntry>): PromotionReport_AsidesEntry {
+    const message = createBasePromotionReport_AsidesEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
     message.value = object.value ?? "";

@@ -57,14 +57,16 @@ export class LostGroups {
   }
 
   async #examine(row: Volume, loss: Loss, lostIds: ReadonlySet<string>): Promise<Member> {
-    const { snapshotsOf, latestOf, canLoad } = this.#modules;
+    const { store, snapshotsOf, latestOf, canLoad } = this.#modules;
     if (loss.kind !== "lost") return { left: undecidedVolume(row, loss), blocks: true };
     const replicated = replicatedVolume(row, this.#plans, lostIds);
     if (replicated) return { left: replicated, blocks: false };
     try {
       const snapshots = await snapshotsOf(row.id);
-      if (snapshots.length === 0)
-        return { left: unsavedVolume(row, "the backup target has no snapshot of it"), blocks: false };
+      const none = store.cluster?.backups
+        ? "the backup target has no snapshot of it"
+        : "it has no standby and no backup";
+      if (snapshots.length === 0) return { left: unsavedVolume(row, none), blocks: false };
       const latest = latestOf(row.id, snapshots);
       const now = lossSince(loss, latest.timeMs);
       if (now.kind !== "lost") return { left: undecidedVolume(row, now), blocks: true };

@@ -23,6 +23,7 @@ import {
   withoutIncidental,
 } from "../../../model/index.ts";
 import { releasesBySnapshot } from "../../control/index.ts";
+import type { Promoter } from "../../volumes/promotion/index.ts";
 import { type Archives, type RestoreOrder } from "../../volumes/transfer/index.ts";
 import { SnapshotCatalog, wordsFor } from "./catalog.ts";
 import { type CheckoutModules, CheckoutRecovery } from "./checkouts.ts";
@@ -31,11 +32,11 @@ import { SnapshotFiles } from "./files.ts";
 import { type AssignmentOf } from "./load.ts";
 import { LostGroups, listingsMax } from "./lost-groups.ts";
 import { RestoreOrders } from "./orders.ts";
-
 import { RestorePlanner } from "./planner.ts";
 import { PoolPoints } from "./pool-points.ts";
 import { findLosses } from "./search.ts";
 import { secretWarnings } from "./secrets.ts";
+import { StandbyRecovery } from "./standbys.ts";
 
 /**
  * After the restore of a swarm, the leader waits a minute for the old nodes.
@@ -49,6 +50,7 @@ const plannedMs = 10_000;
 export interface RecoveryModules extends CheckoutModules {
   readonly clock: Clock;
   readonly archives: Pick<Archives, "follow" | "locks" | "recorded" | "restoreFrom" | "untilPointsSaved">;
+  readonly promoter: Promoter;
   readonly taskAssignment: AssignmentOf;
   readonly restic?: Restic | undefined;
 }
@@ -61,6 +63,7 @@ export class Recovery {
   readonly #planner: RestorePlanner;
   readonly #orders: RestoreOrders;
   readonly #checkouts: CheckoutRecovery;
+  readonly #standbys: StandbyRecovery;
   /** The snapshots that the last plan has listed, by volume. */
   #planned: { readonly listed: ReadonlyMap<string, readonly BackupSnapshot[]>; readonly atMs: number } | undefined;
 
@@ -86,6 +89,7 @@ export class Recovery {
         return nodeRepository(restic, repository, modules.store.table("backup").get(id)?.nodeKeyId);
       },
     });
+    this.#standbys = new StandbyRecovery({ ...modules, catalog: this.#catalog, checkouts: this.#checkouts });
   }
 
   /** `id`: a volume's name, or `stateId`. */
@@ -119,6 +123,8 @@ export class Recovery {
   restore(request: SnapshotRestoreRequest, client: AbortSignal): AsyncIterable<ArchiveEvent> {
     if (isCheckoutId(request.volume))
       return this.#modules.archives.follow((reporter) => this.#checkouts.restore(request, reporter), client);
+    if (request.isFromStandby)
+      return this.#modules.archives.follow((reporter) => this.#standbys.restore(request, reporter), client);
     const requests = [request, ...(request.companions ?? []).map((each) => ({ ...request, ...each }))];
     return this.#modules.archives.restoreFrom(async (reporter) => {
       const { signal } = reporter;
@@ -173,9 +179,8 @@ export class Recovery {
 
   /** Each volume whose data is lost, or may be. `waits`: first gives the nodes some time to tell. */
   lostVolumes(waits: boolean, client: AbortSignal): AsyncIterable<ArchiveEvent<readonly LostVolume[]>> {
-    const { archives, clock } = this.#modules;
+    const { store, archives, clock } = this.#modules;
     return archives.follow(async ({ signal, progress }) => {
-      this.#catalog.open(stateId);
       const endMs = clock.monotonic() + (waits ? settleMs : 0);
       let losses = await findLosses(this.#modules);
       while (clock.monotonic() < endMs && losses.some(([, { kind }]) => kind === "open")) {
@@ -183,19 +188,23 @@ export class Recovery {
         await sleep(clock, askAgainMs, signal);
         losses = await findLosses(this.#modules);
       }
+      const fromStandbys = await this.#standbys.describe(losses, signal);
+      const usesStandbys = fromStandbys.length > 0 || store.table("standby").size > 0;
+      // Without standbys, a swarm that has no target gets that error.
+      if (!usesStandbys) this.#catalog.open(stateId);
       const groups = new LostGroups({
-        store: this.#modules.store,
+        store,
         signal,
-        snapshotsOf: (volume) => this.#catalog.snapshotsOf(volume, signal),
+        snapshotsOf: async (volume) => (store.cluster?.backups ? this.#catalog.snapshotsOf(volume, signal) : []),
         latestOf: (volume, snapshots) =>
           this.#catalog.restoredOf(volume, snapshots) ?? chooseSnapshot(snapshots, {}, wordsFor(volume)),
         canLoad: (volume) => this.#planner.loaderFor({ volume }) !== undefined,
         nodeFor: (members) => this.#planner.nodeForGroup(members),
         plan: async (request, snapshots) => (await this.#planner.plan(request, snapshots)).json,
       });
-      const lost = await groups.describe(losses);
+      const lost = await groups.describe(losses.filter(([{ id }]) => !fromStandbys.some(({ Name }) => Name === id)));
       this.#planned = { listed: groups.listed, atMs: clock.monotonic() };
-      return [...lost, ...(await this.#checkouts.lost(signal))];
+      return [...fromStandbys, ...lost, ...(await this.#checkouts.lost(signal))];
     }, client);
   }
 

@@ -10,7 +10,7 @@ import { type Loss, lossOf } from "./loss.ts";
 /** The names in one request. */
 const namesMax = 100;
 
-interface SearchModules {
+export interface SearchModules {
   readonly store: View;
   readonly clock: Clock;
   readonly volumes: Pick<NodeVolumes, "list">;

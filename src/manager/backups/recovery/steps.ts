@@ -72,3 +72,8 @@ export function heldVolume(Name: string, blocker: string): LostVolume {
     Steps: [`restore or forget ${blocker}, and run this command again`],
   };
 }
+
+export function silentStandbyVolume({ id }: Volume, node: string): LostVolume {
+  const Steps = ["run this command again later", `or to restore the backup: skep backup restore ${shellQuote(id)}`];
+  return { Name: id, Message: `its standby on ${node} is not responding, and may be newer than the backup`, Steps };
+}

@@ -21,6 +21,7 @@ import {
 import { mountedPathsOf, nodeNameById, type View } from "../../../store/index.ts";
 import { directoriesOf, outermost, sourceDirectoryBlocker, targetDirectoryBlocker } from "./directories.ts";
 import type { Group } from "./group.ts";
+import { standbyOfAll } from "./standby.ts";
 
 /** Timeout for a node to report whether it can take part in a move. */
 const answerMs = 5_000;
@@ -106,9 +107,12 @@ export function targetBlocker(view: View, group: Group, nodeId: string, facts: M
   if (target?.copies === undefined) return undefined;
   if (target.copyObstacle) return target.copyObstacle;
   const directories = outermost(directoriesOf(group));
+  const standby = standbyOfAll(view, group.volumes);
   for (const row of directories) {
     if (source?.copies && source.idMapping !== target.idMapping)
       return "its engine maps user ids differently (userns-remap)";
+    // A former home may become the standby and the home again. Its old copy is in a pool, and is then set aside.
+    if (standby?.volumes.includes(row.id) && copyOn(target, row.id)?.pool) continue;
     const reason = targetDirectoryBlocker(row, nodeId, copyOn(target, row.id));
     if (reason) return reason;
   }
@@ -131,10 +135,9 @@ export function targetBlocker(view: View, group: Group, nodeId: string, facts: M
   }
   const used = group.volumes.find(({ id }) => copyOn(target, id)?.containers.some(({ isRunning }) => isRunning));
   if (used) return `a container is using its older copy of ${used.id}`;
-  const bytes = group.volumes.reduce(
-    (sum, { id }) => sum + (copyOn(source, id)?.usage?.diskBytes ?? 0),
-    copyReserveBytes,
-  );
+  const inStandby = standby?.nodeId === nodeId ? standby.volumes : [];
+  const copied = group.volumes.filter(({ id }) => !inStandby.includes(id));
+  const bytes = copied.reduce((sum, { id }) => sum + (copyOn(source, id)?.usage?.diskBytes ?? 0), copyReserveBytes);
   const { freeBytes = bytes } = target;
   return freeBytes < bytes ? `the data needs ${megabytes(bytes)}, and it has ${megabytes(freeBytes)} free` : undefined;
 }

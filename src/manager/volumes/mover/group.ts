@@ -6,11 +6,12 @@
 // 2. The task of `worker` needs B and C, so C joins too.
 // 3. `groupToMove` returns A, B and C, and the slots of both services.
 //
-// Volumes are also tied by a placement group, and directories by a mount of their parent or child.
+// Volumes are also tied by a placement group, and directories by a mount of their parent or child. A drain moves all
+// members of a pool with a standby together, because one promotion then moves them all.
 
 import { append } from "../../../base/index.ts";
 import { NodeState, type Service, type Task } from "../../../gen/skep/v1/objects.ts";
-import { type ServiceSpec } from "../../../gen/skep/v1/specs.ts";
+import { NodeAvailability, type ServiceSpec } from "../../../gen/skep/v1/specs.ts";
 import type { Volume } from "../../../gen/skep/v1/volume.ts";
 import {
   hasLocalMounts,
@@ -35,6 +36,7 @@ import {
   possibleUsersOf,
   slotsWithData,
   specOf,
+  standbyOf,
   taskSpecOf,
   type View,
   volumesToMove,
@@ -117,9 +119,11 @@ function findGroup(view: View, first: Volume): Group {
   };
   const volumes = new Map([[first.id, first]]);
   const followed = new Set<ReadonlySet<string>>();
+  const isDrained = view.table("node").get(first.home)?.spec?.availability === NodeAvailability.DRAIN;
   for (const id of volumes.keys()) {
     for (const row of isBindDirectory(id) ? homesInTree(view, id) : [])
       if (row.home === first.home) volumes.set(row.id, row);
+    for (const row of isDrained ? poolMatesOf(view, volumes.get(id)) : []) volumes.set(row.id, row);
     for (const service of possibleUsersOf(view, id)) {
       const members = groupServicesOf(view, service.id);
       if (!knownGroups.has(members)) members.forEach(learn);
@@ -134,6 +138,12 @@ function findGroup(view: View, first: Volume): Group {
   }
   const users = [...followed].flatMap((ids) => usersOfSet.get(ids) ?? []);
   return { home: first.home, volumes: [...volumes.values()], users };
+}
+
+function poolMatesOf(view: View, row: Volume | undefined): readonly Volume[] {
+  const standby = row && standbyOf(view, row);
+  const rows = standby?.nodeId ? standby.volumes.flatMap((id) => view.table("volume").get(id) ?? []) : [];
+  return rows.filter(({ home }) => home === row?.home);
 }
 
 /** A reader follows a directory, but takes it along only if a user has asked to move directories, or the data is lost. */

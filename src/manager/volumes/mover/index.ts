@@ -11,7 +11,8 @@
  *     moved back.
  * MV6 A directory never replaces files that Skep does not know. Once its move is over, only the home has it at its path.
  *
- * Start at move.ts (the steps of one move). mover.ts is the loop that starts moves. group.ts finds the volumes that
+ * Start at move.ts (the steps of one move), and standby.ts for a move to a standby.
+ * mover.ts is the loop that starts moves. group.ts finds the volumes that
  * move together and target.ts chooses their node; both are pure. The orchestrator stops the tasks and the scheduler
  * delays their replacements, according to store/volumes/moves.ts.
  */

@@ -2,6 +2,7 @@
 
 import { childController, isKind, messageOf, SwarmError, sleep, wallTime } from "../../../base/index.ts";
 import { NodeState } from "../../../gen/skep/v1/objects.ts";
+import type { Standby } from "../../../gen/skep/v1/standby.ts";
 import { MovePhase, type VolumeMove } from "../../../gen/skep/v1/volume.ts";
 import {
   type CopyProgress,
@@ -12,11 +13,13 @@ import {
   type VolumeCopier,
 } from "../../../model/index.ts";
 import { type LoopModules, nodeNameById, type Transaction, type View } from "../../../store/index.ts";
+import { type Promoted, recordPromotion } from "../promotion/index.ts";
 import { mayHaveRun, runningSlots } from "./arrival.ts";
 import { consentBlocker, outermost } from "./directories.ts";
 import { askForMoves } from "./facts.ts";
 import { groupToMove, mustLeave } from "./group.ts";
 import { beginSwitch, dropMove, failMove, finishMove, volumesOfMove } from "./rows.ts";
+import { refreshStandby, type StandbyMoveModules, standbyOfAll, switchToStandby } from "./standby.ts";
 import { waitForTasksStopped } from "./stopped.ts";
 import { blockerTo, needingRoom, pathBlocker } from "./target.ts";
 
@@ -34,7 +37,7 @@ const shortPassMs = 5_000;
 /** The most copy passes before a move stops the tasks. */
 const passesMax = 4;
 
-export interface MoveModules extends Omit<LoopModules, "metrics"> {
+export interface MoveModules extends Omit<LoopModules, "metrics">, StandbyMoveModules {
   readonly copier: VolumeCopier;
   readonly volumes: Pick<NodeVolumes, "list">;
 }
@@ -56,6 +59,9 @@ export class Move {
   readonly #installed = new Set<string>();
   /** The named volumes of which the target may have a copy before the last pass. */
   #present: ReadonlySet<string> = new Set();
+  /** The target's copy of the pool. Undefined: all data is copied file by file. */
+  #standby: Standby | undefined;
+  #promoted: Promoted | undefined;
   #isPreparing = false;
   /** Whether this leader, or one before it, may have begun the last pass. */
   #mayHaveInstalled: boolean;
@@ -70,6 +76,8 @@ export class Move {
     this.from = volumes[0]?.home ?? "";
     this.#names = volumes.map(({ id }) => id);
     this.#copied = outermost(volumes).map(({ id }) => id);
+    const standby = standbyOfAll(modules.store, volumes);
+    this.#standby = standby?.nodeId === move.to ? standby : undefined;
     this.#move = move;
     this.#mayHaveInstalled = move.phase === MovePhase.SWITCHING;
     this.#modules = modules;
@@ -171,7 +179,7 @@ export class Move {
     }
     await waitForTasksStopped(store, clock, { moveId: this.#move.id, home: this.from }, this.#copying.signal);
     await this.#retrying(() => this.#checkSource());
-    if (!(await this.#isUnchangedReturn())) await this.#pass(true);
+    if (this.#standby || !(await this.#isUnchangedReturn())) await this.#pass(true);
   }
 
   /** Fails unless the target has all that the tasks need, as far as that can be known before they start. */
@@ -248,10 +256,27 @@ export class Move {
 
   async #pass(isFinal: boolean): Promise<void> {
     this.#mayHaveInstalled ||= isFinal;
-    for (const volume of this.#copied) {
+    if (!isFinal) await this.#refreshStandby();
+    const standby = this.#standby;
+    for (const volume of this.#copied.filter((id) => !standby?.volumes.includes(id))) {
       await this.#copy(volume, isFinal);
       if (isFinal) this.#installed.add(volume);
     }
+    if (!isFinal || standby === undefined) return;
+    this.#promoted = await this.#retrying((signal) => switchToStandby(standby, this.id, this.#modules, signal));
+    for (const volume of standby.volumes) this.#installed.add(volume);
+  }
+
+  /** A move is the way off a failing host, so a standby that cannot be refreshed only makes it slower. */
+  async #refreshStandby(): Promise<void> {
+    const { log } = this.#modules;
+    const id = this.#standby?.id;
+    if (id === undefined) return;
+    await this.#retrying((signal) => refreshStandby(id, this.#modules, signal)).catch((error: unknown) => {
+      this.#copying.signal.throwIfAborted();
+      this.#standby = undefined;
+      log.info("volume move copies all files", { volumes: this.#names.join(", "), reason: messageOf(error) });
+    });
   }
 
   #copy(volume: string, isFinal: boolean): Promise<void> {
@@ -291,6 +316,7 @@ export class Move {
     const at = wallTime(this.#modules.clock.now());
     if (message === undefined) {
       finishMove(tx, move.id, move.to, at);
+      if (this.#promoted) recordPromotion(tx, this.#promoted);
       return "moved";
     }
     const { undoes } = move;

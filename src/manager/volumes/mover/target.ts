@@ -19,6 +19,7 @@ import { anonymousVolumesOf, derived, networkIdsOf, type View, visitorsCutOffFro
 import { consentBlocker, oddPathBlocker } from "./directories.ts";
 import { type MoveFacts, noFacts, sourceBlocker, targetBlocker } from "./facts.ts";
 import { type Group, groupToMove, isLive, type VolumeConsumer } from "./group.ts";
+import { standbyOfAll } from "./standby.ts";
 
 /** The most nodes whose reasons a refusal lists. */
 const reasonsMax = 3;
@@ -131,20 +132,22 @@ function arrivingAt(view: View, nodeId: string, { volumes: own }: Group): readon
 }
 
 /**
- * The other nodes, best first. Members of one service stay apart, the data stays in its zone, and the nodes of earlier
- * failures come last.
+ * The other nodes, best first. The standby has the data already. Otherwise members of one service stay apart, and the
+ * data stays in its zone. The nodes of earlier failures come last.
  */
 export function rankedNodes(view: View, { home, volumes, users }: Group): readonly Node[] {
   const services = new Set(users.map(({ service }) => service.id));
   const arriving = new Map<string, number>();
   for (const { move } of movingVolumes(view)) if (move) arriving.set(move.to, (arriving.get(move.to) ?? 0) + 1);
   const source = view.table("node").get(home);
+  const standby = standbyOfAll(view, volumes);
   const scoreOf = (node: Node): readonly number[] => {
     const { id } = node;
     const tasks = [...view.table("task").by("node", id)].filter(isLive);
     return [
       Number(volumes[0]?.failure?.to === id),
       volumes[0]?.failure?.tried.indexOf(id) ?? -1,
+      Number(id !== standby?.nodeId),
       tasks.filter(({ serviceId }) => services.has(serviceId)).length,
       Number(source !== undefined && zoneOf(node) !== zoneOf(source)),
       tasks.length + (arriving.get(id) ?? 0),

@@ -42,6 +42,7 @@ export type StepOrder =
   | Step<TransferStep.RESUME>
   | Step<TransferStep.READ_POINT, "snapshotId" | "entry", "listingDepth">
   | Step<StandbyStep, "standby">
+  | Step<TransferStep.STANDBY_PROMOTE, "standby" | "companions">
   | Step<TransferStep.DRAFT, "companions" | "repositories" | "snapshot" | "parents">
   | Step<TransferStep.PUBLISH, "repository" | "snapshot" | "snapshotId" | "tree">
   | Step<TransferStep.TEST_RESTORE, "repository" | "snapshotId" | "size", "tree" | "load">;

@@ -61,7 +61,8 @@ export class PoolMover {
       if (names.length > 0 ? !names.includes(id) : isBindDirectory(id)) continue;
       if (names.length > 0) await this.repair([id], signal).catch(() => undefined);
       const status = await this.pools.status(id, listsPoints);
-      if (status) found.set(id, status);
+      const isReceiving = status && this.pools.standbys.of(status.name)?.index?.isReceiving;
+      if (status) found.set(id, isReceiving ? { ...status, isReceiving } : status);
     }
     return found;
   }
@@ -83,7 +84,7 @@ export class PoolMover {
   enterAtStart(id: string, pool: string, moveId: string, signal: AbortSignal): Promise<void> {
     const enter = async (): Promise<void> => {
       if (this.memberOf(id) || (await this.pools.obstacle()) !== "") return;
-      await this.#requireIdle(await this.#describe(id, signal), signal);
+      await this.#requireIdle(await this.describe(id, signal), signal);
       await this.moveAtOnce(id, pool, moveId, signal, atStartBytesMax);
     };
     return this.#atStart.getOrInsertComputed(id, () =>
@@ -109,7 +110,7 @@ export class PoolMover {
     if (poolFamily(this.memberOf(id)?.pool ?? "") === poolFamily(pool)) return false;
     const obstacle = pool && (await this.pools.obstacle());
     if (obstacle) throw new SwarmError("FailedPrecondition", `it cannot make a pool: ${obstacle}`);
-    const member = await this.#describe(id, signal);
+    const member = await this.describe(id, signal);
     // The leader would stop the tasks in vain.
     const stays = (await this.#users(member, signal)).find(
       ({ labels }) => !(taskLabel in labels) || taskFromLabels(labels).slot === 0,
@@ -122,7 +123,7 @@ export class PoolMover {
     const { syncedDirectories, files } = this.#modules;
     const realPath = async () => (await resolveLinks(id, files))?.realPath ?? id;
     const work = async (): Promise<void> => {
-      const member = await this.#describe(id, signal);
+      const member = await this.describe(id, signal);
       const state = isBindDirectory(id) && (await syncedDirectories?.exportState?.(await realPath()));
       await this.pools.switch(id, () => this.#requireIdle(member, signal), signal, keepsPoints);
       if (state) await syncedDirectories?.importState?.(await realPath(), await realPath(), state);
@@ -132,7 +133,8 @@ export class PoolMover {
     await end.finally(() => this.#switches.delete(end));
   }
 
-  async #describe(id: string, signal: AbortSignal): Promise<Omit<PoolMember, "pool">> {
+  /** What a pool records about the data, which gets a mark if it has none. */
+  async describe(id: string, signal: AbortSignal): Promise<Omit<PoolMember, "pool">> {
     const { engine, files, marks } = this.#modules;
     const known = this.memberOf(id);
     if (known) return known;

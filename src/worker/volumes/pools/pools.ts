@@ -2,7 +2,7 @@
 
 import type { EngineVolume } from "../../../engine/index.ts";
 import type { PoolPoint, PoolStatus } from "../../../gen/skep/v1/copies.ts";
-import type { TreeSize } from "../../../gen/skep/v1/transfer.ts";
+import type { StandbySnapshot, TreeSize } from "../../../gen/skep/v1/transfer.ts";
 import { directoryKey, isBindDirectory } from "../../../model/index.ts";
 import type { StandbyPools } from "../standby/snapshots.ts";
 import type { Step } from "../transfer/files.ts";
@@ -20,6 +20,8 @@ export interface PoolMember {
   /** What recreates a volume whose name the engine has pruned. */
   readonly mark?: string | undefined;
   readonly labels?: EngineVolume["labels"] | undefined;
+  /** Its files have come from a standby's snapshot. `aside`: the new name of the node's older copy. */
+  readonly promotion?: { readonly id: string; readonly aside?: string | undefined } | undefined;
 }
 
 /** The directory of a member below `live`, and below each snapshot. */
@@ -31,6 +33,19 @@ export function keyOf(id: string): string {
 export type PoolMove = PoolMember & { readonly moveId: string };
 
 export type PauseWriters = (pool: string, until: Promise<void>) => Promise<unknown>;
+
+export interface PoolPromotion {
+  /** The same for a repeated request. It has only letters, digits and hyphens. */
+  readonly id: string;
+  readonly pool: string;
+  readonly snapshot: StandbySnapshot;
+  readonly members: readonly PromotedMember[];
+}
+
+export interface PromotedMember extends Omit<PoolMember, "pool"> {
+  /** It gets the files that the node had under this name. If they were in no pool, it has them already. */
+  readonly aside?: Pick<PoolMember, "id" | "path"> | undefined;
+}
 
 export interface Pools {
   /** Set by the keeper, for a pool that could fill while its restore points give way. */
@@ -67,6 +82,8 @@ export interface Pools {
   install(id: string, moveId: string, aside: Pick<PoolMember, "id" | "path"> | undefined): Promise<void>;
   /** The name of the set-aside copy, or "". Undefined: the files are not from this transfer. */
   installed(id: string, moveId: string): Promise<string | undefined>;
+  /** Makes a standby's snapshot the files of the pool's members. Its earlier members become set-aside copies. */
+  promote(promotion: PoolPromotion): Promise<void>;
   /** Deletes the copy of an unfinished move or restore. */
   discard(id: string, moveId: string): Promise<void>;
   discardAllBut(isKept: (moveId: string) => boolean): Promise<void>;

@@ -7,6 +7,7 @@ import { SwarmError } from "../../../base/index.ts";
 import type { EngineVolume } from "../../../engine/index.ts";
 import { type Draft, TransferStep } from "../../../gen/skep/v1/transfer.ts";
 import { copyName, dataName, isBindDirectory, poolFamily } from "../../../model/index.ts";
+import { promoteStandby } from "../promotion/step.ts";
 import { StandbySteps } from "../standby/steps.ts";
 import { type Step, type StepResult, stagingTreePath, type VolumeFiles } from "../transfer/files.ts";
 import type { ReplacementSteps } from "../transfer/replacement.ts";
@@ -59,6 +60,8 @@ export class PoolSteps {
         const { point, ...outcome } = await this.keeper.takePoint(pool, "deploy", signal, order);
         return { saved: { id: point.id, bytes: 0, addedBytes: 0 }, ...outcome };
       }
+      case TransferStep.STANDBY_PROMOTE:
+        return promoteStandby(step, this.#modules);
       case TransferStep.READ_POINT:
         return mover.pools
           .withPoint(id, order.snapshotId, (root) => mover.pools.sendEntry(root, step))

@@ -72,6 +72,7 @@ const replacingSteps: ReadonlySet<TransferStep> = new Set([
   TransferStep.ERASE,
   TransferStep.SET_ASIDE,
   TransferStep.POOL_SWITCH,
+  TransferStep.STANDBY_PROMOTE,
 ]);
 
 export class TransferJobs {

@@ -11,6 +11,7 @@ import { NodeCalls } from "../../../../src/manager/dispatcher/node-calls.ts";
 import { TaskContainers } from "../../../../src/manager/exec/containers.ts";
 import { UsageCollector } from "../../../../src/manager/usage/index.ts";
 import { Mover } from "../../../../src/manager/volumes/mover/index.ts";
+import { Promoter } from "../../../../src/manager/volumes/promotion/index.ts";
 import { Archives, Copier, TransferJobs } from "../../../../src/manager/volumes/transfer/index.ts";
 import { releaseId, revisionId, revisionOf } from "../../../../src/store/index.ts";
 import { type swarmWith } from "./swarm.ts";
@@ -71,7 +72,9 @@ function addLeaderParts({ store, writer, clock, node }: Swarm): void {
   const basics = { store, writer, clock, random: systemRandom, log: silentLog, metrics: silentMetrics, volumes };
   const modules = { ...basics, jobs: new TransferJobs({ ...basics, calls }), readIndex: async () => {} };
   const copier = new Copier(modules);
-  const mover = new Mover({ ...modules, copier });
+  const promoter = new Promoter(modules);
+  const standbys = { cycleNow: () => Promise.reject(new Error("no node responds")) };
+  const mover = new Mover({ ...modules, copier, promoter, standbys });
   const archives = new Archives({ ...modules, copier, moves: mover, signal: new AbortController().signal });
   const snapshot = {
     id: "a".repeat(64),
@@ -86,7 +89,7 @@ function addLeaderParts({ store, writer, clock, node }: Swarm): void {
   Object.assign(node.parts, {
     mover,
     usage: new UsageCollector(modules),
-    recovery: new Recovery({ ...modules, archives, taskAssignment, restic }),
+    recovery: new Recovery({ ...modules, archives, promoter, taskAssignment, restic }),
     containers: new TaskContainers(store, calls),
     nodeImages: { findTag: async () => [] },
   });

@@ -5,6 +5,7 @@ import { chmod, chown, lstat, mkdir, opendir, readlink, rename, rm, rmdir, stat,
 import { dirname, join } from "node:path";
 import { type Log, SwarmError } from "../../../../base/index.ts";
 import { copyName, dataName, directoryPlaceholders, withParents } from "../../../../model/index.ts";
+import { finishPromotion } from "../../promotion/host/renames.ts";
 import { absent, flush } from "../../transfer/host/notes.ts";
 import { run } from "../../transfer/host/programs.ts";
 import { emptyDirectory } from "../../transfer/host/staging.ts";
@@ -15,8 +16,8 @@ import type { Pool, StoredMember } from "./pool.ts";
 const never = new AbortController().signal;
 
 /** `incoming` and `outgoing` have the name that a staging copy's files have. */
-export function pathsOf(pool: Pool, { id, path }: Pick<StoredMember, "id" | "path">) {
-  const home = join(pool.live, keyOf(id));
+export function pathsOf(pool: Pool, { id, path, home: retired }: Pick<StoredMember, "id" | "path" | "home">) {
+  const home = retired ? join(pool.mountPath, retired) : join(pool.live, keyOf(id));
   const side = `${path}.skep-pool`;
   const inPool = { data: join(home, "data"), incoming: join(home, "tree"), next: join(home, "next") };
   return { home, side, ...inPool, former: join(side, "former"), outgoing: join(side, "tree") };
@@ -28,6 +29,7 @@ export async function settle(pool: Pool, id: string, isInTransfer: boolean, log:
     const member = pool.members.find((each) => each.id === id);
     if (member === undefined) return;
     await pool.mount();
+    await finishPromotion(pool.mountPath, pool.members);
     const step = nextRepair(await factsOf(pool, member, isInTransfer));
     if (step === "settled") return;
     const { data } = pathsOf(pool, member);
@@ -106,6 +108,8 @@ async function carryOut(step: Repair, pool: Pool, member: StoredMember, log: Log
       await flush(dirname(path)).catch(absent);
       await removeTree(side);
       await removeTree(home);
+      // The subvolume that a promotion has retired goes with its last member.
+      if (member.home) await rmdir(dirname(home)).catch(() => undefined);
       await flush(pool.live);
       return pool.drop(member.id);
   }

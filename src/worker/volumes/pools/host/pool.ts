@@ -42,6 +42,8 @@ export interface StoredMember extends Omit<PoolMember, "pool"> {
   readonly copiedAtMs?: number;
   /** Present: it becomes a former member when it has left. */
   readonly keptUntilMs?: number | undefined;
+  /** Its directory below the mount, if a promotion has left it outside `live`. */
+  readonly home?: string;
   /** The last restore. It has happened if `data` has this inode. */
   readonly restore?: { readonly moveId: string; readonly aside: string; readonly inode: number };
 }
@@ -105,6 +107,12 @@ export class Pool {
       await this.#store([...this.members.filter(({ id }) => id !== member.id), member]);
     };
     return this.#changes.run(0, write, never);
+  }
+
+  /** Changes all members in one write. */
+  replace(members: readonly StoredMember[]): Promise<void> {
+    const former = () => this.former.filter(({ id }) => !members.some((member) => member.id === id));
+    return this.#changes.run(0, () => this.#store(members, former()), never);
   }
 
   /** The pool goes with its last member, unless it has former ones. */

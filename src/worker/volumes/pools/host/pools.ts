@@ -24,6 +24,7 @@ import {
 } from "../../../../model/index.ts";
 import { Semaphore } from "../../../tasks/semaphore.ts";
 import { mountsBelow } from "../../file-systems.ts";
+import { promoteInPool } from "../../promotion/host/live.ts";
 import { hostStandbys } from "../../standby/host/pools.ts";
 import { nameForMembers, type StandbyPools } from "../../standby/snapshots.ts";
 import type { StepResult, VolumeFiles } from "../../transfer/files.ts";
@@ -34,7 +35,7 @@ import { run } from "../../transfer/host/programs.ts";
 import { freeBytesAt } from "../../transfer/host/room.ts";
 import { preserveFlags } from "../../transfer/host/rsync.ts";
 import type { Point } from "../points.ts";
-import { keyOf, type PauseWriters, type PoolMember, type PoolMove, type Pools } from "../pools.ts";
+import { keyOf, type PauseWriters, type PoolMember, type PoolMove, type PoolPromotion, type Pools } from "../pools.ts";
 import { sendEntry } from "./entries.ts";
 import { createImage, mountImage, removeImage } from "./image.ts";
 import { makeHome, move, pathsOf, settle } from "./member.ts";
@@ -294,6 +295,20 @@ export class HostPools implements Pools {
       if (aside) await this.#settle(aside.id);
     };
     return this.#locked(id, () => (aside ? this.#locked(aside.id, swap) : swap()));
+  }
+
+  async promote(promotion: PoolPromotion): Promise<void> {
+    const pool = this.#pools.get(promotion.pool);
+    if (pool === undefined) throw new SwarmError("NotFound", `it has no pool ${promotion.pool}`);
+    const all = [...pool.members, ...promotion.members, ...promotion.members.flatMap(({ aside }) => aside ?? [])];
+    const ids = [...new Set(all.map(({ id }) => id))].sort();
+    const work = async (): Promise<void> => {
+      for (const id of ids) this.#transfers.delete(id);
+      for (const id of ids) await this.#settle(id);
+      await promoteInPool(pool, promotion, this.#log);
+      for (const id of ids) await this.#settle(id);
+    };
+    await ids.reduceRight((inner, id) => () => this.#locked(id, inner), work)();
   }
 
   async installed(id: string, moveId: string): Promise<string | undefined> {

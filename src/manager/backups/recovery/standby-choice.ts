@@ -1,0 +1,63 @@
+// Chooses the standby copies from which lost data can be restored. Pure.
+//
+// The nodes' own lists decide, because a restored store may predate a standby, its node, or the whole project:
+//
+// - Of all copies of a volume, the newest snapshot wins. A node that is the volume's home offers none.
+// - A snapshot restores its lost members, and those that the store does not know. It is of no use while the lost home
+//   still has another member, because the tasks would then need two nodes.
+// - A snapshot without any known member counts only on a node that was receiving it, while no node is sending it.
+
+import type { Node } from "../../../gen/skep/v1/objects.ts";
+import type { StandbySnapshot, StandbyState } from "../../../gen/skep/v1/transfer.ts";
+import { isDirectoryPath, isVolumeName } from "../../../model/index.ts";
+import type { View } from "../../../store/index.ts";
+import type { Promotion } from "../../volumes/promotion/index.ts";
+
+/** What a node has of one standby. */
+export interface Offer {
+  readonly node: Node;
+  readonly state: StandbyState;
+}
+
+export type Candidate = Offer & Promotion;
+
+/** `lostIds`: the rows whose data is lost, or may be. No two results have a member in common. */
+export function standbyCandidates(view: View, lostIds: ReadonlySet<string>, offers: readonly Offer[]): Candidate[] {
+  const usable = offers.flatMap((offer) => candidateOf(view, lostIds, offer, offers) ?? []);
+  const chosen: Candidate[] = [];
+  for (const candidate of usable.toSorted(newestFirst)) {
+    const isTaken = chosen.some(({ members }) => members.some((id) => candidate.members.includes(id)));
+    if (!isTaken) chosen.push(candidate);
+  }
+  return chosen;
+}
+
+function candidateOf(
+  view: View,
+  lostIds: ReadonlySet<string>,
+  { node, state }: Offer,
+  offers: readonly Offer[],
+): Candidate | undefined {
+  const snapshot = state.snapshots.at(-1);
+  if (snapshot === undefined) return undefined;
+  const ids = memberIdsOf(snapshot);
+  const rows = ids.flatMap((id) => view.table("volume").get(id) ?? []);
+  const from = rows.find(({ id }) => lostIds.has(id))?.home ?? "";
+  const atHome = rows.filter(({ home }) => home === from).map(({ id }) => id);
+  const isSent = offers.some((other) => other.state.id === state.id && !other.state.isReceiving);
+  const isOrphan = rows.length === 0 && !isSent && view.table("standby").get(state.id) === undefined;
+  const isHomeLost = from !== "" && from !== node.id && atHome.every((id) => lostIds.has(id));
+  const members = ids.filter((id) => atHome.includes(id) || view.table("volume").get(id) === undefined);
+  if (members.length === 0 || !(isOrphan || isHomeLost)) return undefined;
+  return { node, state, standbyId: state.id, from, to: node.id, snapshot, members };
+}
+
+function memberIdsOf({ members }: StandbySnapshot): readonly string[] {
+  return [...new Set(members.map(({ id }) => id))].filter((id) => isVolumeName(id) || isDirectoryPath(id));
+}
+
+/** The numbers order the snapshots of one standby, whatever the leaders' clocks have done. */
+function newestFirst(a: Candidate, b: Candidate): number {
+  const byNumber = b.snapshot.epoch - a.snapshot.epoch || b.snapshot.sequence - a.snapshot.sequence;
+  return (a.standbyId === b.standbyId && byNumber) || b.snapshot.timeMs - a.snapshot.timeMs;
+}
