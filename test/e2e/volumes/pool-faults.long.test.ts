@@ -9,7 +9,7 @@ import { PooledProject, startOwnSwarm } from "../support/pooled-project.ts";
 import { cgroupOf } from "../support/run-directory.ts";
 import { Systemd } from "../support/systemd.ts";
 
-onRealHosts(...needs(["btrfs", "rsync", "mkfs.ext4", "systemd"], "pools with faults", { timeout: 480_000 }), () => {
+onRealHosts(...needs(["btrfs", "rsync", "setfattr", "mkfs.ext4", "systemd"], "pools with faults", { timeout: 480_000 }), () => {
   let hosts: Hosts;
   beforeAll(async () => {
     hosts = await startHosts(2, { images: [busybox] });
@@ -54,13 +54,14 @@ onRealHosts(...needs(["btrfs", "rsync", "mkfs.ext4", "systemd"], "pools with fau
     await shop.skep("compose down -v");
   });
 
-  test.concurrent("small files find room after large ones have left gaps", async () => {
+  test.concurrent("metadata finds room after deleted files have left gaps", async () => {
     const shop = new PooledProject(hosts.host(1), "gaps");
     await shop.up("local", { volumes: ["rows:/d"] });
     await shop.untilPooled(1);
-    await shop.sh(`cd ${shop.volumePath}; for n in $(seq 100 499); do head -c 1M /dev/zero > large$n; sleep 0.01; done
+    // Each attribute takes a block of metadata, as half a dozen small files do.
+    await shop.sh(`cd ${shop.volumePath}; for n in $(seq 100 599); do fallocate -l 1M large$n; sleep 0.005; done
       sync -f .; rm large*[1-9]; btrfs -q subvolume delete ${shop.pool}/mnt/points/0*; sync -f .
-      mkdir small; head -c 400M /dev/zero | split -b 2000 -a 4 - small/`);
+      seq 30000 | xargs touch; seq 30000 | xargs setfattr -n user.a -v $(printf %015000d 0)`);
     await shop.skep("compose down -v");
   });
 
