@@ -127,16 +127,20 @@ function goBytes(base64: string): GoLeaf {
   return new GoLeaf("[]uint8", { text, json: base64 || null, isZero: base64 === "" });
 }
 
+/** Looks up the results of a type's methods, which a template calls like fields. */
+function methods(results: Json): (name: string) => unknown {
+  return (name) => (Object.hasOwn(results, name) ? results[name] : undefined);
+}
+
 function goDuration(nanoseconds: number): GoLeaf {
   const text = showDuration(nanoseconds);
-  const field = (name: string) => (name === "String" ? text : name === "Seconds" ? nanoseconds / 1e9 : undefined);
+  const field = methods({ String: text, Seconds: nanoseconds / 1e9 });
   return new GoLeaf("time.Duration", { text, json: nanoseconds, isZero: nanoseconds === 0, field });
 }
 
 function goInstant(json: string): GoLeaf {
   const text = goTime(json);
-  const field = (name: string) =>
-    name === "String" ? text : name === "Unix" ? Math.floor(parseTimeMs(json) / 1000) : undefined;
+  const field = methods({ String: text, Unix: Math.floor(parseTimeMs(json) / 1000) });
   return new GoLeaf("time.Time", { text, json, field });
 }
 

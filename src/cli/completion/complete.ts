@@ -36,9 +36,12 @@ async function lookUpCandidates(
     "words" in offers
       ? offers.words.map((word) => ({ word, about: "" }))
       : await fetchNames(offers.names, await client(), io);
-  return found
-    .filter(({ word }) => !taken.some((each) => each === word || (after !== "" && each.startsWith(word + after))))
-    .map(({ word, about }) => ({ word: before + word + after, about }));
+  // With the suffix `=`, the argument `web=3` has taken the word `web`.
+  const isTaken = (word: string): boolean => {
+    if (taken.includes(word)) return true;
+    return after !== "" && taken.some((each) => each.startsWith(word + after));
+  };
+  return found.filter(({ word }) => !isTaken(word)).map(({ word, about }) => ({ word: before + word + after, about }));
 }
 
 function candidateLine({ word, about }: Candidate): string {

@@ -42,7 +42,9 @@ function splitWords(line: string, place: Place, { warnings }: Context): readonly
           "the command is not run in a shell, so ; & | < and > are passed literally. To use a shell, write sh -c '…'",
         );
       const { text, end } = partAt(line, at);
-      [word, at, isLineStart] = [(word ?? "") + text, end, false];
+      word = (word ?? "") + text;
+      at = end;
+      isLineStart = false;
     }
   }
   return word === undefined ? found : [...found, word];
@@ -50,7 +52,9 @@ function splitWords(line: string, place: Place, { warnings }: Context): readonly
 
 /** `#ff0000` is a word. `# note`, and a line of a longer command that starts with `#`, are comments. */
 function isComment(line: string, at: number, isLineStart: boolean): boolean {
-  return isLineStart || /^#+\s+\S/.test(line.slice(at)) || (at === 0 && line.trimEnd().includes("\n"));
+  const isFollowedByText = /^#+\s+\S/.test(line.slice(at));
+  const opensFirstLine = at === 0 && line.trimEnd().includes("\n");
+  return isLineStart || opensFirstLine || isFollowedByText;
 }
 
 const escapes: Readonly<Record<string, string>> = { n: "\n", t: "\t" };
@@ -68,7 +72,8 @@ function partAt(line: string, start: number): { readonly text: string; readonly 
   let text = "";
   for (let at = start + 1; at < line.length; at++) {
     if (line[at] === first) return { text, end: at + 1 };
-    text += line[at] === "\\" && first === '"' ? escaped(line, at++) : line.charAt(at);
+    const isEscape = first === '"' && line[at] === "\\";
+    text += isEscape ? escaped(line, at++) : line.charAt(at);
   }
   throw new Error("the quote is not closed");
 }

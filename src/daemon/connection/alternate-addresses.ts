@@ -1,5 +1,11 @@
 // Finds another address for a manager whose advertised address does not work for this node. In a cloud, the nodes of
 // the manager's own network may reach only its private address, and all others only its public address.
+//
+// For example, a manager advertises 203.0.113.1, and its neighbour h2 can reach it only at 10.0.0.1:
+//
+// 1. h2 gets no session, so `#check` tries all addresses that it knows for the manager.
+// 2. 10.0.0.1 answers with the manager's ID. `use` stores it among those that have *worked*, and h2 is now *detoured*.
+// 3. A later check that reaches 203.0.113.1 ends the detour.
 
 import { type Clock, joinAddress, type Log, Wake } from "../../base/index.ts";
 import type { ManagerPeer } from "../../gen/skep/v1/dispatcher.ts";
@@ -58,7 +64,9 @@ export class AlternateAddresses {
       };
     });
     const isListed = next.some(({ addr, worked }) => addr === dialled || worked.includes(dialled ?? ""));
-    if (!this.#store(next) && (isListed || dialled === undefined || dialled === this.#unlisted)) return;
+    const hasChanged = this.#store(next);
+    const isNewAddress = !isListed && dialled !== undefined && dialled !== this.#unlisted;
+    if (!hasChanged && !isNewAddress) return;
     if (!isListed) this.#unlisted = dialled;
     this.#isDue ||= !isLarge || !isListed;
     if (this.#isDue) this.#wake.notify();
@@ -82,7 +90,8 @@ export class AlternateAddresses {
       await this.#wake.waitAtMost(clock, checkMs.lost, signal);
       const isManagerDue = record.current.raftId !== undefined && clock.monotonic() >= checkedAtMs + checkMs.manager;
       if (!this.#isDue && !isManagerDue && isConnected()) continue;
-      [this.#isDue, checkedAtMs] = [false, clock.monotonic()];
+      this.#isDue = false;
+      checkedAtMs = clock.monotonic();
       const others = this.#known.filter(({ nodeId }) => nodeId !== record.current.nodeId);
       await Promise.all(others.map((manager) => this.#check(manager, signal)));
     }
@@ -96,7 +105,8 @@ export class AlternateAddresses {
     const answers = async (each: string): Promise<boolean> =>
       (await managerAt(each, AbortSignal.any([signal, AbortSignal.timeout(answerMs)])).catch(() => "")) === nodeId;
     const current = alternateAddresses.get(addr) ?? addr;
-    if (all.length === 1 || (current === addr && (await answers(addr)))) return;
+    if (all.length === 1) return;
+    if (current === addr && (await answers(addr))) return;
     const tries = all.map((each) => ({ each, answer: answers(each) }));
     for (const { each, answer } of tries) {
       if (!(await answer)) continue;

@@ -5,7 +5,7 @@ import type { ServiceSpec } from "../../gen/skep/v1/specs.ts";
 import { stackOf } from "../../model/index.ts";
 import type { View } from "../../store/index.ts";
 
-/** The ids of their address rows. */
+/** The IDs of their address rows, each of the form `NETWORK-ID/IP`. */
 export function formerAddresses(view: View): ReadonlySet<string> {
   const removed = [...view.table("project").all()].flatMap(({ removedServices }) => removedServices);
   return new Set(removed.flatMap(({ addresses }) => addresses));
@@ -16,8 +16,14 @@ export function formerAddressOf(view: View, spec: ServiceSpec, networkId: string
   const { removedServices = [] } = view.table("project").get(stackOf(spec) ?? "") ?? {};
   const { addresses = [] } = removedServices.find(({ name }) => name === spec.annotations?.name) ?? {};
   const id = addresses.find((each) => each.startsWith(`${networkId}/`));
-  const { owner, endedAt } = view.table("address").get(id ?? "") ?? {};
-  const isFree =
-    owner === undefined || (owner.$case === "serviceId" && (endedAt || !view.table("service").get(owner.value)));
-  return isFree ? id?.slice(networkId.length + 1) : undefined;
+  if (id === undefined || !isFree(view, id)) return undefined;
+  return id.slice(networkId.length + 1);
+}
+
+/** Whether nobody has the address, or only a service that has given it up or was removed. */
+function isFree(view: View, addressId: string): boolean {
+  const { owner, endedAt } = view.table("address").get(addressId) ?? {};
+  if (owner === undefined) return true;
+  if (owner.$case !== "serviceId") return false;
+  return endedAt !== undefined || view.table("service").get(owner.value) === undefined;
 }

@@ -61,7 +61,8 @@ export class Pacing {
     pace.dueSinceMs ??= nowMs;
     const isLate = nowMs - pace.dueSinceMs >= (issued ? renewalConfirmationWaitMs : firstConfirmationWaitMs);
     const { serving, waiting } = confirmations(name);
-    if (serving > 0 && (waiting === 0 || isLate || order)) return 0;
+    const awaitsNodes = waiting > 0 && !isLate && !order;
+    if (serving > 0 && !awaitsNodes) return 0;
     return isLate ? 4 * confirmationPollMs : confirmationPollMs;
   }
 
@@ -69,9 +70,11 @@ export class Pacing {
   answers({ id: name, issued }: SiteCertificate, confirmations: (name: string) => Confirmations): boolean {
     const nowMs = this.#clock.monotonic();
     const { isAnswered, polledSinceMs = nowMs } = this.#paceOf(name);
-    if (isAnswered || !issued) return !isAnswered;
+    if (isAnswered) return false;
+    if (!issued) return true;
     const { serving, waiting } = confirmations(name);
-    return serving > 0 && (waiting === 0 || nowMs - polledSinceMs >= renewalConfirmationWaitMs);
+    const awaitsNodes = waiting > 0 && nowMs - polledSinceMs < renewalConfirmationWaitMs;
+    return serving > 0 && !awaitsNodes;
   }
 
   /** Notes the outcome of a step. An order that never ends, or that the CA loses at once, becomes a failure. */
@@ -92,9 +95,8 @@ export class Pacing {
     }
     this.#paces.delete(name);
     if (outcome.kind === "waiting") return unanswered("the certificate authority did not finish the order in time");
-    return outcome.kind === "gone" && pace.isOwnOrder
-      ? unanswered("the certificate authority has lost the order")
-      : outcome;
+    if (outcome.kind === "gone" && pace.isOwnOrder) return unanswered("the certificate authority has lost the order");
+    return outcome;
   }
 
   noteLostWrite(name: string): void {

@@ -10,9 +10,12 @@ const internetGraceMs = 20_000;
 /** The least silence after which the node is Down. `origin`: the address of its latest session with this leader. */
 export function graceMinMs(view: View, nodeId: string, origin: string | undefined, leaderId = ""): number {
   const node = view.table("node").get(nodeId);
-  if (node === undefined || millis(view.cluster?.spec?.dispatcher?.heartbeatPeriod) > 0) return 0;
-  if (!isExposed(node) || (origin !== undefined && isPrivateAddress(origin))) return 0;
+  const hasUserSetPeriod = millis(view.cluster?.spec?.dispatcher?.heartbeatPeriod) > 0;
+  if (node === undefined || hasUserSetPeriod) return 0;
+  const connectsPrivately = origin !== undefined && isPrivateAddress(origin);
+  if (connectsPrivately || !isExposed(node)) return 0;
   // A public address alone says nothing, because rented hosts in one rack have them too.
   const leader = view.table("node").get(leaderId) ?? node;
-  return zoneOf(node) !== zoneOf(leader) || [node, leader].some(isBehindNat) ? internetGraceMs : 0;
+  const isAcrossInternet = zoneOf(node) !== zoneOf(leader) || [node, leader].some(isBehindNat);
+  return isAcrossInternet ? internetGraceMs : 0;
 }

@@ -43,7 +43,8 @@ export class NodeRows {
     const node = view.table("node").get(nodeId);
     if (this.#deferred.has(nodeId)) return true;
     const condition = this.#condition(nodeId);
-    if (node === undefined || (condition === undefined && !node.status?.duplicate)) return false;
+    if (node === undefined) return false;
+    if (condition === undefined && !node.status?.duplicate) return false;
     return this.#status(view, node, condition, {}) !== node.status;
   }
 
@@ -71,7 +72,7 @@ export class NodeRows {
     return found;
   }
 
-  /** Stores what a heartbeat proves about the node's namesakes. It writes only if needed. */
+  /** Stores what a heartbeat proves about other nodes with the same hostname. It writes only if needed. */
   async noteBeat(view: View, nodeId: string): Promise<void> {
     const known = new Set(namesakesAfterBeat(view, nodeId).map(({ id }) => id));
     if (known.size === 0) return;
@@ -93,7 +94,8 @@ export class NodeRows {
     const { diskSpaces, duplicates } = this.#modules.liveness;
     const measured = timed && withDiskPressure(timed, diskSpaces.get(node.id), bounds, now);
     const status = measured && duplicates.appliedTo(node.id, measured, now);
-    return status && addr !== undefined && addr !== status.addr ? { ...status, addr } : status;
+    if (status === undefined || addr === undefined) return status;
+    return addr === status.addr ? status : { ...status, addr };
   }
 
   #logTransition(nodeId: string, before: NodeStatus | undefined, { state, message, suspended }: NodeStatus): void {

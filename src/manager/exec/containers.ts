@@ -55,11 +55,13 @@ export class TaskContainers {
     const ask = async (node: Node) => {
       const value = { stack, nodeId: node.id, clusterId: view.cluster?.id ?? "" };
       const answer = await this.#calls.call(node, { $case: "listContainers", value }, { withinMs: listMs });
-      return "kind" in answer || answer.serviceIds.every((id) => view.table("service").get(id)) ? [] : node;
+      if ("kind" in answer) return [];
+      const hasLeftovers = answer.serviceIds.some((id) => !view.table("service").get(id));
+      return hasLeftovers ? node : [];
     };
-    const nodes = [...view.table("node").all()].filter(
-      ({ id, description }) => description?.engine && (among.length === 0 || among.includes(id)),
-    );
+    const nodes = [...view.table("node").all()]
+      .filter(({ description }) => description?.engine)
+      .filter(({ id }) => among.length === 0 || among.includes(id));
     return (await Promise.all(nodes.map(ask))).flat();
   }
 }

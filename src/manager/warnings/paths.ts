@@ -9,6 +9,7 @@ import type { SiteLogEntry } from "../../docker/index.ts";
 const pathsMax = 3;
 const segmentsMax = 3;
 const requestsMin = 3;
+/** Matches `orders`, `index.html`, `v2` and the empty segment. */
 const plainWord = /^(?:[a-z][a-z_-]{0,19}(?:\.[a-z]{1,5})?|v\d{1,2}|)$/;
 
 /** `POST /orders/*`, the most frequent first. */
@@ -22,8 +23,10 @@ export function failingPaths(entries: readonly Pick<SiteLogEntry, "Method" | "Pa
 
 function patternOf({ Method, Path }: Pick<SiteLogEntry, "Method" | "Path">): string {
   const segments = (Path.split(/[?#;]/, 1)[0] ?? "").split("/").slice(1, segmentsMax + 2);
-  const shown = segments.map((segment, at) =>
-    plainWord.test(segment) && (at < segmentsMax || segment === "") ? segment : "*",
-  );
-  return `${/^[A-Z]{3,7}$/.test(Method) ? Method : "*"} /${shown.join("/")}`;
+  // Beyond the limit, only the empty segment of a trailing slash stays.
+  const mayShow = (segment: string, at: number): boolean =>
+    at < segmentsMax ? plainWord.test(segment) : segment === "";
+  const shown = segments.map((segment, at) => (mayShow(segment, at) ? segment : "*"));
+  const method = /^[A-Z]{3,7}$/.test(Method) ? Method : "*";
+  return `${method} /${shown.join("/")}`;
 }

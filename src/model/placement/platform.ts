@@ -18,10 +18,9 @@ export function isPlatform(os: string | undefined, architecture: string | undefi
 export function supportsAnyPlatform(node: Platform | undefined, platforms: readonly Platform[]): boolean {
   const os = node?.os ?? "";
   const architecture = normalizeArchitecture(node?.architecture ?? "");
+  const accepts = (wanted: string, actual: string): boolean => wanted === "" || wanted === actual;
   return platforms.some(
-    (platform) =>
-      (platform.os === "" || platform.os === os) &&
-      (platform.architecture === "" || normalizeArchitecture(platform.architecture) === architecture),
+    (each) => accepts(each.os, os) && accepts(normalizeArchitecture(each.architecture), architecture),
   );
 }
 

@@ -12,8 +12,9 @@ export function pullPolicyOf(
   image: string,
 ): "missing" | "never" | undefined {
   const [word] = labels?.[pullLabel]?.split(" ") ?? [];
+  if (word !== "missing" && word !== "never") return undefined;
   // A build reaches the nodes only by a pull.
-  return (word === "missing" || word === "never") && !isStoredImage(image) ? word : undefined;
+  return isStoredImage(image) ? undefined : word;
 }
 
 /** An image that a service runs or mounts, or had before `compose down`. */

@@ -1,5 +1,9 @@
 // Combines the table `protection`, which has the access rules of routes, with the services that serve those routes. It
 // splits each site into parts with one route and one set of rules.
+//
+// A *guard* is one such rule: an allowlist, a password or single sign-on. For example, `web` serves all of a.test, and
+// a.test/admin has a password. The site has two parts, `/` and `/admin`, which both lead to `web`. If the password's
+// secret is deleted, the part `/admin` lists that guard as `lacking`, and gets 404.
 
 import type { Service } from "../../gen/skep/v1/objects.ts";
 import type { RouteGuard } from "../../gen/skep/v1/protection.ts";
@@ -71,7 +75,9 @@ export function sitePartsOf<Route extends ServedRoute>(
     for (const path of new Set(marks.map((each) => each.path).sort((a, b) => a.length - b.length))) {
       const route = routeFor(own, path);
       const part = route && partAt(view, rows, { name, path }, siteName, route, routesOfName);
-      if (part && (route.path === path || differs(part, routeFor(parts, path)))) parts.push(part);
+      if (!part) continue;
+      const beginsRoute = route.path === path;
+      if (beginsRoute || differs(part, routeFor(parts, path))) parts.push(part);
     }
     return parts;
   };
@@ -95,10 +101,12 @@ function partAt<Route extends ServedRoute>(
   const spec = specOfId(view, route.serviceId);
   const guards = guardsAt(rows, spec, { name: siteName, path: route.path }, address);
   // The proxy would strip the path of the part, which is longer than that of the route.
-  const isCut = route.path !== "" && route.path !== address.path && spec && httpStripPath.of(spec) === "true";
+  const isBelowPrefix = route.path !== "" && route.path !== address.path;
+  const stripsTooMuch = isBelowPrefix && spec && httpStripPath.of(spec) === "true";
   const lacking = guards.flatMap((held) => {
     const { guard, value } = held;
-    if (isCut || !value || (guard.key === "password" && sitePayloadOf(view, "secret", value).fault)) return [held];
+    if (stripsTooMuch || !value) return [held];
+    if (guard.key === "password" && sitePayloadOf(view, "secret", value).fault) return [held];
     const closure = guard.key === "auth" ? signInClosure(rows, held, routesOfName) : undefined;
     return closure ? [{ ...held, closure }] : [];
   });
@@ -116,7 +124,7 @@ function differs<Route>(part: SitePart<Route>, wider: SitePart<Route> | undefine
   return guardsText(part) !== guardsText(wider) || isClosed(part) !== isClosed(wider);
 }
 
-/** Equal texts keep out the same visitors. */
+/** Equal texts keep out the same clients. */
 export function guardsText(part: { readonly guards: readonly HeldGuard[] } | undefined): string {
   return part?.guards.map(({ guard, value }) => `${guard.key}=${value}`).join(" ") ?? "";
 }
@@ -149,9 +157,11 @@ export function heldSpecOf(view: View, service: Service, spec = specOf(view, ser
   let held = spec;
   for (const { key, label, valueIn } of siteGuards) {
     const asked = valueIn(spec);
+    const differsFromLabel = ({ value }: RouteGuard): boolean => (value ? value !== asked : !asked);
     const set = rows
       .map((row) => row[key])
-      .find((each) => protects(each) && (each.value ? each.value !== asked : !asked));
+      .filter(protects)
+      .find(differsFromLabel);
     if (set === undefined) continue;
     const { [label.name]: _, ...others } = held.annotations?.labels ?? {};
     const labels = set.value ? { ...others, [label.name]: set.value } : others;

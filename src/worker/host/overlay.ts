@@ -14,6 +14,7 @@ export async function prepareOverlay(
   { lower, upper, work }: OverlayLayers,
   signal: AbortSignal,
 ): Promise<string | undefined> {
+  // The options of the mount cannot hold a path with a comma, a colon or a backslash.
   if ([lower, upper, work].some((path) => !/^\/[^,:\\]+$/.test(path))) return undefined;
   const options = `lowerdir=${lower},upperdir=${upper},workdir=${work},index=off`;
   try {
@@ -33,15 +34,17 @@ export async function prepareOverlay(
 
 /** Neither works through an overlay, and a database's clients need them. It checks the uppermost entries. */
 async function hasSocketOrLock(root: string): Promise<boolean> {
-  const locked = new Set((await readFile("/proc/locks", "utf8")).match(/(?<= [\da-f]+:[\da-f]+:)\d+/g));
+  // Each line of /proc/locks names its file as MAJOR:MINOR:INODE.
+  const lockedInodes = new Set((await readFile("/proc/locks", "utf8")).match(/(?<= [\da-f]+:[\da-f]+:)\d+/g));
   const directories = [root];
   let count = 0;
   for (const directory of directories)
     for await (const { name } of await opendir(directory)) {
       if (++count > entriesMax) return false;
       const stats = await lstat(join(directory, name), { bigint: true }).catch(() => undefined);
-      if (stats && (stats.isSocket() || stats.isFIFO() || locked.has(`${stats.ino}`))) return true;
-      if (stats?.isDirectory()) directories.push(join(directory, name));
+      if (stats === undefined) continue;
+      if (stats.isSocket() || stats.isFIFO() || lockedInodes.has(`${stats.ino}`)) return true;
+      if (stats.isDirectory()) directories.push(join(directory, name));
     }
   return false;
 }

@@ -40,16 +40,19 @@ export class ActivityWatch {
   observe(observation: Observation): StartActivity {
     const { ageMs, stats, serverPorts, isPaused } = observation;
     const sample = stats?.cpuNanos ? { ageMs, cpuMs: stats.cpuNanos / 1e6, bytes: stats.diskBytes ?? 0 } : undefined;
-    const isBusy = (sample !== undefined && this.#add(sample)) || isPaused;
+    const hasWorked = sample !== undefined && this.#add(sample);
+    const isBusy = hasWorked || isPaused;
     if (isBusy) this.#busyAtMs = ageMs;
     if (serverPorts.length > 0) this.#connected = observation;
     // Without counters, nothing shows that the container is idle.
     if (isBusy || serverPorts.length > 0 || this.#samples.length === 0) this.#activeAtMs = ageMs;
+    const connected = this.#connected;
+    const wasJustConnected = connected !== undefined && ageMs - connected.ageMs < recentMs;
+    const isIdle = sample !== undefined && ageMs - this.#activeAtMs >= idleAfterMs;
     return {
       isBusy: ageMs - this.#busyAtMs < recentMs,
-      serverPorts: this.#connected && ageMs - this.#connected.ageMs < recentMs ? this.#connected.serverPorts : [],
-      ...(sample &&
-        ageMs - this.#activeAtMs >= idleAfterMs && { idleFromSeconds: Math.floor(this.#activeAtMs / 1000) }),
+      serverPorts: wasJustConnected ? connected.serverPorts : [],
+      ...(isIdle && { idleFromSeconds: Math.floor(this.#activeAtMs / 1000) }),
     };
   }
 
@@ -57,7 +60,8 @@ export class ActivityWatch {
   #add(sample: Sample): boolean {
     const [first] = this.#samples;
     const isBusy = !first || sample.cpuMs - first.cpuMs >= busyCpuMs || sample.bytes - first.bytes >= busyBytes;
-    this.#samples = [...(isBusy ? [] : this.#samples.filter(({ ageMs }) => sample.ageMs - ageMs < windowMs)), sample];
+    const earlier = isBusy ? [] : this.#samples.filter(({ ageMs }) => sample.ageMs - ageMs < windowMs);
+    this.#samples = [...earlier, sample];
     return isBusy;
   }
 }

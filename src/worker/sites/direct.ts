@@ -1,5 +1,5 @@
-// Decides which requests the frontend `sites` routes itself. They skip the hop to the frontend `routes`, which would
-// double their cost.
+// Decides which requests HAProxy routes in one step. Its frontend `sites` terminates TLS, and can pass a request over a
+// Unix socket, the *hop*, to the frontend `routes`. That doubles the request's cost, so `sites` routes most itself.
 
 import type { ProxyRoute } from "../../gen/skep/v1/sites.ts";
 import { isGuarded } from "../../model/index.ts";
@@ -18,10 +18,9 @@ export function directSites({ sites, rules }: RuledSites): RuledSites {
   };
   const dependsOnPath = (routes: readonly ProxyRoute[]): boolean =>
     routes.some(({ path }) => path !== "") && routes.some(({ serviceId }) => isGuarded(rules.get(serviceId)));
-  const direct = sites.filter(
-    ({ routes, closed, hasSignIn }) =>
-      routes.length > 0 && !closed && !hasSignIn && !routes.some(needsHop) && !dependsOnPath(routes),
-  );
+  const direct = sites
+    .filter(({ routes, closed, hasSignIn }) => routes.length > 0 && !closed && !hasSignIn)
+    .filter(({ routes }) => !routes.some(needsHop) && !dependsOnPath(routes));
   const used = new Set(direct.flatMap(({ routes }) => routes.map(({ serviceId }) => serviceId)));
   return { sites: direct, rules: new Map([...rules].filter(([id]) => used.has(id))) };
 }

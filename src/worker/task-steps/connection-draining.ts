@@ -6,11 +6,13 @@ import type { MakeTaskStep } from "./task-step.ts";
 
 export const connectionDrainingStep: MakeTaskStep = (task, { connections, isServed, neighbours, clock, log }) => {
   const isSidecar = task.assignment.ties?.ownerTaskId && task.assignment.desiredState !== TaskState.COMPLETE;
-  if (!connections || (task.assignment.addresses.length === 0 && !isSidecar)) return undefined;
+  const mayServe = task.assignment.addresses.length > 0 || isSidecar;
+  if (!connections || !mayServe) return undefined;
   let hasWaited = false;
   return {
     async beforeStop(cause, signal) {
-      if (hasWaited || cause === "unhealthy" || task.wasUnhealthy) return;
+      const isUnhealthy = cause === "unhealthy" || task.wasUnhealthy;
+      if (hasWaited || isUnhealthy) return;
       if (task.isRemoved || task.status.state !== TaskState.RUNNING) return;
       hasWaited = true;
       // A sidecar serves at the addresses of its owner.

@@ -10,8 +10,12 @@ export const newDirectoriesStep: MakeTaskStep = (task, { projectFiles, files }) 
   if (!projectFiles || !files || stackIn(task.assignment.serviceLabels) === undefined) return undefined;
   const { container, isOneOff } = task.assignment.spec ?? {};
   const created = container?.mounts.filter(({ bind, source }) => bind?.createMountpoint && isDataSource(source)) ?? [];
-  const isDue = async (path: string, mayClaim: boolean): Promise<boolean> =>
-    (await files.look(path, true)) === undefined || (mayClaim && projectFiles.mayClaim(path, task.assignment));
+  // Whether the directory is missing, or this task may become the owner of one that Skep has created for another.
+  const isDue = async (path: string, mayClaim: boolean): Promise<boolean> => {
+    const isMissing = (await files.look(path, true)) === undefined;
+    if (isMissing) return true;
+    return mayClaim && projectFiles.mayClaim(path, task.assignment);
+  };
   return {
     async prepare(config) {
       let owner: Owner | undefined;
@@ -22,7 +26,8 @@ export const newDirectoriesStep: MakeTaskStep = (task, { projectFiles, files }) 
         if (mount === undefined || mount.files) continue;
         const writes = isDataMount(mount);
         // `service run --user` must not take a directory from the service.
-        if (!(await isDue(Source, writes && !isOneOff).catch(() => false))) continue;
+        const mayClaim = writes && !isOneOff;
+        if (!(await isDue(Source, mayClaim).catch(() => false))) continue;
         if (writes) owner ??= await projectFiles.ownerOf(task.assignment, task.waits);
         await projectFiles.createDirectory(Source, task.assignment, writes ? owner : undefined);
       }

@@ -26,7 +26,8 @@ export function daemon(
 /** The first status with the leader's problems. `own`: only a status of that daemon's swarm counts. */
 function listAmong(daemons: readonly SkepFacts[], own?: SkepFacts): SystemStatus | undefined {
   const swarmId = own?.status.Swarm?.ID ?? own?.status.Member?.ClusterID;
-  return daemons.find(({ status }) => status.Problems && (own === undefined || status.Swarm?.ID === swarmId))?.status;
+  const related = own ? daemons.filter(({ status }) => status.Swarm?.ID === swarmId) : daemons;
+  return related.find(({ status }) => status.Problems)?.status;
 }
 
 /** What the daemon knows, except for what `listed` has. */
@@ -69,13 +70,15 @@ function memberResults({ status, info, nodes }: SkepFacts, listed?: readonly Pro
     const message = "With two managers, the swarm loses quorum if either one fails";
     problems.push(warning("two-managers", message, "Promote a third node, or demote one manager"));
   }
-  const role = node.State === "inactive" ? "outside a swarm" : node.IsManager ? "as a manager" : "as a worker";
+  const memberRole = node.IsManager ? "as a manager" : "as a worker";
+  const role = node.State === "inactive" ? "outside a swarm" : memberRole;
   const size = Swarm === undefined ? "" : ` of ${plural(Swarm.Nodes.Total, "node")}`;
   return orOk(problems, `Skep ${node.Version} runs ${role}${size}`);
 }
 
 function warningsOf(node: Node | undefined): readonly string[] {
-  return (node?.Status.State !== "down" && node?.Description.Overlay?.Warnings) || [];
+  if (node === undefined || node.Status.State === "down") return [];
+  return node.Description.Overlay?.Warnings ?? [];
 }
 
 function networkFault(text: string): CheckResult {

@@ -18,7 +18,8 @@ export function lookAgainAtSites(tx: Transaction, serviceId: string, nowMs: numb
   if (service === undefined) return;
   for (const { name } of claimsOfRevision(tx, service, service.revision)) {
     const row = tx.table("certificate").get(orderedNameOf(tx, name));
-    if (!row?.failure?.waitMs || millis(row.issued?.notAfter) > nowMs) continue;
+    const hasValidCertificate = millis(row?.issued?.notAfter) > nowMs;
+    if (!row?.failure?.waitMs || hasValidCertificate) continue;
     if (mayRepeat(row.failure, nowMs)) tx.put("certificate", withoutWait(row));
   }
 }
@@ -33,5 +34,8 @@ function withoutWait(row: SiteCertificate): SiteCertificate {
 }
 
 function mayRepeat({ fault, checks, orders, at }: CertificateFailure, nowMs: number): boolean {
-  return fault !== "rate-limit" && (checks > 0 || orders < quickOrdersMax || nowMs - millis(at) >= slowOrderGapMs);
+  if (fault === "rate-limit") return false;
+  // Only Skep's own check has failed, which the CA does not count.
+  if (checks > 0) return true;
+  return orders < quickOrdersMax || nowMs - millis(at) >= slowOrderGapMs;
 }

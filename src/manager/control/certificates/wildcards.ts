@@ -25,10 +25,8 @@ export function checkWildcards(view: View, spec: ServiceSpec): void {
 
 /** Refuses settings under which the certificate of a wildcard site could not be renewed. */
 export function checkWildcardsKept(view: View, { acme }: ClusterSpec): void {
-  const lost = sitesOf(view).find(
-    ({ name, isTls, secret }) =>
-      isTls && !secret && isWildcard(name) && usesDns(view, name) && !dnsCertificateName(acme?.dns, name),
-  );
+  const orderedWildcards = sitesOf(view).filter(({ name, isTls, secret }) => isTls && !secret && isWildcard(name));
+  const lost = orderedWildcards.find(({ name }) => usesDns(view, name) && !dnsCertificateName(acme?.dns, name));
   if (lost === undefined) return;
   throw rpcError(
     "FailedPrecondition",

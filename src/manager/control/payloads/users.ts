@@ -1,4 +1,5 @@
-// The links between services and their secrets and configs, in both directions.
+// The links between services and their secrets and configs, or *payloads*, in both directions. Each rotation stores a
+// new *version* of a payload under the same name.
 
 import { rpcError } from "../../../base/index.ts";
 import { type Payload, type Revision, type Service, UpdateState } from "../../../gen/skep/v1/objects.ts";
@@ -75,7 +76,8 @@ function unknownReferences(
 ): readonly PayloadReference[] {
   return referencesOf(spec?.task?.container, kind).filter(({ id, name }) => {
     const row = view.table(kind).get(id);
-    return row === undefined || payloadName(row) !== name || (row.removedAt !== undefined && !isKept(row));
+    if (row === undefined || payloadName(row) !== name) return true;
+    return row.removedAt !== undefined && !isKept(row);
   });
 }
 
@@ -94,8 +96,8 @@ export function unusedAmong(
     if (unused.size === 0) break;
     const used = referencesOf(revision.spec?.task?.container, kind).filter(({ id }) => unused.has(id));
     if (used.length === 0) continue;
-    if (isNeeded(view, revision, keepsRollback) || (keepsRollback && isReleased(view, revision)))
-      for (const { id } of used) unused.delete(id);
+    const isInRelease = keepsRollback && isReleased(view, revision);
+    if (isInRelease || isNeeded(view, revision, keepsRollback)) for (const { id } of used) unused.delete(id);
   }
   return [...unused.values()];
 }
@@ -104,8 +106,8 @@ function isNeeded(view: View, { id, serviceId, number }: Revision, keepsRollback
   const service = view.table("service").get(serviceId);
   if (service && isInForce(view, service, number)) return true;
   const status = service?.updateStatus;
-  const mayRollBack =
-    keepsRollback || status?.state === UpdateState.UPDATING || status?.canary || status?.isPausedByUser;
+  const isUpdateOpen = status?.state === UpdateState.UPDATING || status?.canary || status?.isPausedByUser;
+  const mayRollBack = keepsRollback || isUpdateOpen;
   if (mayRollBack && number === service?.previousRevision) return true;
   for (const task of view.table("task").by("revision", id)) {
     if (isWanted(task) && !isTerminal(stateOf(task))) return true;

@@ -86,9 +86,11 @@ function create(context: ServiceContext, nodeId: string, others: readonly Task[]
  * often return together, so their running tasks wait for an update with its parallelism.
  */
 function missedUpdate(context: ServiceContext, slot: Slot): boolean {
-  if (context.group?.followsOwner || context.service.updateStatus === undefined || hasUpdate(context.service))
-    return false;
-  return isOutdated(context, slot) && (isJob(context.spec) || !slot.replica.some(({ outage }) => outage));
+  const hasUpdateEnded = context.service.updateStatus !== undefined && !hasUpdate(context.service);
+  if (!hasUpdateEnded || context.group?.followsOwner) return false;
+  const wasSilent = slot.replica.some(({ outage }) => outage);
+  if (wasSilent && !isJob(context.spec)) return false;
+  return isOutdated(context, slot);
 }
 
 function isOutdated(context: ServiceContext, slot: Slot): boolean {

@@ -21,19 +21,21 @@ import { type RuleDecision, stop, wait } from "./rule-decision.ts";
 
 /** For a wanted canary, which may have ended. `slot`: all tasks of its slot. */
 export function decideCanary(context: ServiceContext, task: Task, slot: readonly Task[]): RuleDecision {
+  // The context with the canaries' own revision. `context.canary` is unset once they are promoted or rolled back.
   const next = context.canary ?? context;
   if (isTaskDirty(next, task) || wasRolledBack(context) || !activityOf(context.service).startsTasks) return stop(task);
   if (!mayOverlap(next, slot)) return stop(task);
   const state = stateOf(task);
   if (context.canary === undefined) {
-    // The ordinary update then replaces the slot, on a node that the visitors reach.
+    // The ordinary update then replaces the slot, on a node that the old task's clients reach.
     const isCutOff = readSlot(slot).replicas.some((old) => context.losesVisitor(task, old));
     return isTerminal(state) || isCutOff ? stop(task) : promote(task, slot);
   }
   if (state === TaskState.ORPHANED || endedInOutage(task)) return stop(task);
   if (isTerminal(state)) return fail(task, `canary ${slotName(next, task)} ended: ${endText(task)}`);
   const node = next.node(task.nodeId);
-  if (task.nodeId !== "" && (isLost(node) || isDraining(node))) return stop(task);
+  const isNodeUnusable = isLost(node) || isDraining(node);
+  if (task.nodeId !== "" && isNodeUnusable) return stop(task);
   if (state === TaskState.RUNNING || isUnhealthy(task)) {
     // The node reports that the canary is unhealthy, and waits for the request to stop it.
     const error = task.status?.err;

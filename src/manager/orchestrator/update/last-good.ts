@@ -1,4 +1,5 @@
-// Decides when a revision has worked, and so becomes the last good revision.
+// Decides when a revision has worked, and so becomes the last good revision, to which a failed update falls back. A
+// task is *dirty* if it does not have the service's current spec.
 
 import type { Task } from "../../../gen/skep/v1/objects.ts";
 import {
@@ -33,13 +34,14 @@ export function markRunning(context: ServiceContext, slots: readonly SlotProgres
   const tasks = slots.flatMap(({ slot }) => slot.replica);
   // An old task that still serves shows what worked before the update, if no row says so.
   const old = isUnknown ? tasks.find((task) => isRunning(task) && isTaskDirty(context, task)) : undefined;
-  if (old === undefined && (tasks.length === 0 || tasks.some((task) => !isRunning(task) || isTaskDirty(context, task))))
-    return { step: [] };
+  const runsEverywhere = tasks.length > 0 && tasks.every((task) => isRunning(task) && !isTaskDirty(context, task));
+  if (old === undefined && !runsEverywhere) return { step: [] };
   const { monitorMs } = effectiveUpdateConfig(spec, false);
   const leftMs = (task: Task): number =>
     Math.max(monitorMs, task.restart?.backoffMs ? recoveredMs : 0) - context.ageMs(task, statusAtMs(task));
   const requeueAfterMs = (old ? [old] : tasks).reduce((most, task) => Math.max(most, leftMs(task)), 0);
-  return requeueAfterMs > 0 ? { step: [], requeueAfterMs } : { step: mark(context, (old ?? service).revision) };
+  if (requeueAfterMs > 0) return { step: [], requeueAfterMs };
+  return { step: mark(context, old?.revision ?? service.revision) };
 }
 
 function mark({ service }: ServiceContext, revision: number): Step {

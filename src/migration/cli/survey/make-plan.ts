@@ -59,21 +59,30 @@ export function makePlan(swarm: DockerSwarm, hosts: readonly HostFacts[], option
 }
 
 export function planNodes(nodes: readonly Node[]): readonly PlannedNode[] {
-  const rank = ({ ManagerStatus, Spec }: Node) => (ManagerStatus?.Leader ? 0 : Spec.Role === "manager" ? 1 : 2);
   const nameOf = ({ Description, ID }: Node) => Description?.Hostname || ID;
   return nodes
     .toSorted((a, b) => rank(a) - rank(b) || nameOf(a).localeCompare(nameOf(b), "en", { numeric: true }))
     .map((node) => ({
       id: node.ID,
       hostname: nameOf(node),
-      // The status of a manager can show 0.0.0.0 or 127.0.0.1.
-      address:
-        (node.ManagerStatus?.Addr && splitHostPort(node.ManagerStatus.Addr, 0)?.host) || (node.Status.Addr ?? ""),
+      address: addressOf(node),
       role: node.Spec.Role,
       availability: node.Spec.Availability,
       labels: node.Spec.Labels ?? {},
       isReady: node.Status.State === "ready",
     }));
+}
+
+/** The leader comes first, then the other managers, and then the workers. */
+function rank({ ManagerStatus, Spec }: Node): number {
+  if (ManagerStatus?.Leader) return 0;
+  return Spec.Role === "manager" ? 1 : 2;
+}
+
+/** The status of a manager can show 0.0.0.0 or 127.0.0.1, so its address among the managers is preferred. */
+function addressOf({ ManagerStatus, Status }: Node): string {
+  const asManager = ManagerStatus?.Addr && splitHostPort(ManagerStatus.Addr, 0)?.host;
+  return asManager || (Status.Addr ?? "");
 }
 
 /** The settings for Skep's swarm. It gets its own CA, starts unlocked, and keeps its growing default heartbeat. */

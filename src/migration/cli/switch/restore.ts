@@ -1,4 +1,11 @@
-// Gives a parked service its spec back in Docker, and brings each slot to the node that has its data.
+// Gives a parked service its spec back in Docker, and brings each slot to the node that has its data. A service is
+// *parked* while it runs in Skep, and has no replicas in Docker.
+//
+// If all its data is on one active node, a constraint sends the tasks there. Otherwise, for data on h1 and h2:
+//
+// 1. All nodes but h1 are paused, and the service is scaled to 1, so slot 1 can only start on h1.
+// 2. All nodes but h2 are paused, and it is scaled to 2.
+// 3. The nodes get their availability back, and the service its own spec.
 
 import { filtersParam } from "../../../cli/client.ts";
 import { CliError } from "../../../cli/errors.ts";
@@ -25,11 +32,13 @@ export function restore(migration: Migration, { record, docker }: ServiceView): 
     if (record.spec.Mode.Global && migration.swarm.nodes.some(({ availability }) => availability === "pause"))
       return restoreOnPausedNodes(migration, record);
     if (first === undefined) return overwriteService(engine, record.id, record.spec);
-    if (isActive && nodes.length === replicasOf(record.spec) && nodes.every((node) => node === first))
-      return overwriteService(engine, record.id, pinnedSpec(record.spec, first));
-    const begun = docker && isUnplaced(docker.Spec) ? replicasOf(docker.Spec) : 1;
+    const isAllOnFirst = nodes.length === replicasOf(record.spec) && nodes.every((node) => node === first);
+    if (isActive && isAllOnFirst) return overwriteService(engine, record.id, pinnedSpec(record.spec, first));
+    // An interrupted command may have placed some slots already.
+    const firstSlot = docker && isUnplaced(docker.Spec) ? replicasOf(docker.Spec) : 1;
     try {
-      for (const [at, node] of nodes.entries()) if (at + 1 >= begun) await placeSlot(migration, record, at + 1, node);
+      for (const [at, node] of nodes.entries())
+        if (at + 1 >= firstSlot) await placeSlot(migration, record, at + 1, node);
     } finally {
       await migration.restoreNodes();
     }
@@ -65,7 +74,10 @@ async function placeSlot(migration: Migration, record: ServiceRecord, slot: numb
   const { hosts, io } = migration;
   const { engine } = hosts.first;
   await migration.journal.check();
-  await migration.changeNodes((id, original) => (id === nodeId ? "active" : original === "drain" ? original : "pause"));
+  await migration.changeNodes((id, original) => {
+    if (id === nodeId) return "active";
+    return original === "drain" ? "drain" : "pause";
+  });
   await overwriteService(engine, record.id, scaledSpec(record.spec, slot));
   const findTask = async () => (await wantedTasks(migration, record)).find((each) => each.Slot === slot);
   const task = await pollUntil(findTask, (found) => !!found?.NodeID, {
