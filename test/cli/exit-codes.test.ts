@@ -48,7 +48,7 @@ describe("commands", () => {
     ...each("service", "exec nosuch true, port-forward nosuch 80, scale nosuch=1"),
     "service create -d --no-resolve-image --secret nosuch web",
     ...each("site", "logs, maintenance on, retry", " nosuch.test"),
-    ...each("stack", "cancel, history, logs, ps, restart, rollback -y, start, stop", " nosuch"),
+    ...each("stack", "cancel, export, history, logs, ps, restart, rollback -y, start, stop", " nosuch"),
     ...each("stack", "config -c nosuch, deploy -c nosuch shop, plan -c nosuch shop"),
     ...each("swarm", "join-token nosuch, update --notify-secret nosuch"),
     "system end-drill",
