@@ -9,7 +9,7 @@ const onHosts = (directories: string): readonly string[] => directories.split(" 
 export const parts: Readonly<Record<string, readonly string[]>> = {
   ci: [".ci/", "npm run check", "readers of the manual", "test/cli/", "test/seeds", "test/sim/"],
   data: onHosts("apps backups clients images previews releases volumes"),
-  hosts: onHosts("access certificates cli daily-work jobs managers migration networks nodes services sites ui"),
+  hosts: onHosts("access certificates cli daily-work export jobs managers migration networks nodes services sites ui"),
   machine: onHosts("harness install manual shared-swarm upgrade week"),
 };
 

@@ -53,7 +53,10 @@ async function exportStack(call: LeaderCall, withSecrets: boolean): Promise<ApiR
   const confirm = (): void => {
     const isLocked = view.table("stackLock").get(stack.name) !== undefined;
     if (isLocked || !deepEqual(codeOf(new Stack(view, stack.name)), code))
-      throw new SwarmError("Aborted", `stack ${stack.name} is being deployed or changed: export it afterwards`);
+      throw new SwarmError(
+        "FailedPrecondition",
+        `stack ${stack.name} is being deployed or changed: export it afterwards`,
+      );
   };
   const code = codeOf(stack);
   confirm();
