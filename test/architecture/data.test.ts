@@ -69,8 +69,12 @@ function unresolvedReaders(sources: readonly { path: string; text: string }[]): 
 }
 
 test("code that asks for a service's data never reads a stored revision directly", () => {
-  // It looks only at bind mounts.
-  const harmless = ["manager/control/volumes/mounted-directories.ts"];
+  const harmless = [
+    // It finds the stack of a retained volume in the volume's row.
+    "manager/control/access/limited/sight.ts",
+    // It looks only at bind mounts.
+    "manager/control/volumes/mounted-directories.ts",
+  ];
   const planted = { path: "scheduler/other.ts", text: 'localDataOf(view.table("revision").get(id).spec, id, 1)' };
   const texts = files.map(({ path }) => ({ path, text: readFileSync(`src/${path}`, "utf8") }));
   expect(unresolvedReaders([...texts, planted]).toSorted()).toEqual([...harmless, planted.path]);

@@ -7,7 +7,7 @@ export function isAdmin(identity: Identity | undefined): boolean {
   return identity === undefined || identity.Role === "admin";
 }
 
-/** Whether the user may change the objects of a stack, and read their logs. `stack` is empty outside of stacks. */
+/** Whether the user may change the objects of a stack. `stack` is empty outside of stacks. */
 export function manages(identity: Identity | undefined, stack: string): boolean {
   if (identity?.Role !== "deployer") return isAdmin(identity);
   return identity.Stacks.length === 0 || identity.Stacks.includes(stack);
@@ -15,7 +15,8 @@ export function manages(identity: Identity | undefined, stack: string): boolean 
 
 /** Whether the user may read the logs and the requests of a stack. Undefined: of any stack. */
 export function readsLogs(identity: Identity | undefined, stack: string | undefined): boolean {
-  return manages(identity, stack ?? identity?.Stacks[0] ?? "");
+  const reader = identity?.Grants.includes("logs") ? { ...identity, Role: "deployer" } : identity;
+  return manages(reader, stack ?? identity?.Stacks[0] ?? "");
 }
 
 /** `ci · deployer of shop` */

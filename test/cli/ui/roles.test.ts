@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { wallTime } from "../../../src/base/index.ts";
 import { payloadDetails, payloadRows } from "../../../src/cli/ui/objects.ts";
-import { identityText, isAdmin, manages } from "../../../src/cli/ui/rights.ts";
+import { identityText, isAdmin, manages, readsLogs } from "../../../src/cli/ui/rights.ts";
 import type { Identity } from "../../../src/docker/index.ts";
 import { AccessRole, Credential } from "../../../src/gen/skep/v1/access.ts";
 import { serviceBody } from "../../api/fixture.ts";
@@ -26,6 +26,12 @@ test.each([
   ["a role of a newer release", identity("auditor"), [false, false, false]],
 ])("the controls for nodes, for shop and for services outside of stacks follow from %s", (_, user, offered) => {
   expect([isAdmin(user), manages(user, "shop"), manages(user, "")]).toEqual(offered);
+});
+
+test("a viewer is offered the logs of its stacks only with the grant", () => {
+  const client = { ...identity("viewer", "shop"), Grants: ["logs"] };
+  const offered = [readsLogs(client, "shop"), readsLogs(client, "blog"), readsLogs(identity("viewer", "shop"), "shop")];
+  expect([...offered, manages(client, "shop")]).toEqual([true, false, false, false]);
 });
 
 test("the header names the user, the role and the stacks", () => {

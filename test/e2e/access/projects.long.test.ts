@@ -98,7 +98,7 @@ onRealHosts(...needs(["restic", "rclone", "haproxy", "rsync"], "the people of a 
     for (const line of ["system status", "doctor", "node inspect h1"])
       outputs.push(outputOf(await skep("client", line)));
     expect(outputs.filter((output) => /blog|shop-password|needs a credential/.test(output))).toEqual([]);
-    const id = (await swarm.manager.docker(["ps", "-qf", "name=blog_web"])).stdout.trim();
+    const id = (await swarm.manager.docker(["ps", "-qf", "name=blog_web"], { to: "engine" })).stdout.trim();
     for (const name of [id, "blog-web-1"])
       expect(await docker("client", `container inspect ${name}`)).toContain("No such container");
     expect(await docker("client", "service rm shop_web")).toContain("needs the role deployer");

@@ -288,7 +288,8 @@ onRealHosts(...needs(["postgres", "restic", "rclone"], "daily work"), () => {
       for (const line of lines)
         expect(await user.skep(line.split(" "), { mayFail: true })).toMatchObject({
           code: 1,
-          stderr: expect.stringContaining("role deployer"),
+          // The objects of `shop` do not exist for another stack's deployer.
+          stderr: expect.stringMatching(name === "eyes" ? /role deployer/ : /not found|nothing found|no such/i),
         });
     }
   });

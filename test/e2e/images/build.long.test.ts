@@ -193,8 +193,10 @@ ${sleeps}\n`,
       ["inspect", container.id],
       ["ps", "--no-trunc", "--format", "json"],
     ];
-    const seen = (await Promise.all(reads.map((args) => other.docker(args)))).map(({ stdout }) => stdout).join();
+    const viewer = await createCredential(h1(), "eyes", ["--role", "viewer"]);
+    const seen = (await Promise.all(reads.map((args) => viewer.docker(args)))).map(({ stdout }) => stdout).join();
     expect([seen.includes("127.0.0.1:2374/shop/web"), seen.includes(id)]).toEqual([true, false]);
+    for (const args of reads) expect((await other.docker(args, { mayFail: true })).stdout).not.toContain("shop");
   });
 
   test(`after ${deploys} deploys and a prune the managers hold ten images, and the oldest rolls back`, async () => {

@@ -86,7 +86,7 @@ describe(...needs(["chromium"], "the history in skep ui"), () => {
 
   test.each([
     ["guest", "--role viewer", "Your role cannot read these requests.", "Your role cannot read these requests."],
-    ["blog", "--role deployer --stack blog", "Your role cannot read these requests.", "0 to the sites of your stacks"],
+    ["client", "--role viewer --stack shop --grant logs", order, order],
     ["ci", "--role deployer --stack shop", order, order],
   ])("%s, with %s, sees the charts and only its own requests", async (name, flags, ofSite, ofNode) => {
     const { page, open, shows } = await openNight({ transport: await transportAs(night.cluster, name, flags) });

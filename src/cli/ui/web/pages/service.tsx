@@ -8,7 +8,7 @@ import { entrances } from "../../../commands/ports.ts";
 import { dataLines } from "../../../explain/data-text.ts";
 import { familiarImage } from "../../../registry/image-names.ts";
 import { capitalize } from "../../../words.ts";
-import { manages } from "../../rights.ts";
+import { manages, readsLogs } from "../../rights.ts";
 import { taskFigures } from "../figures.ts";
 import { replicas, serviceState } from "../format.ts";
 import { Empty, PageHead, Sentence, Status } from "../parts/basics.tsx";
@@ -33,6 +33,7 @@ export function ServicePage({ service, tab, ...session }: Session & { service: S
   const { ID, Name, Image, Mode, Revision } = service;
   const health = serviceHealth(service);
   const isManaged = manages(identity, service.Stack);
+  const showsLog = readsLogs(identity, service.Stack);
   const about = [
     familiarImage(Image),
     `${replicas(service)} tasks`,
@@ -53,7 +54,7 @@ export function ServicePage({ service, tab, ...session }: Session & { service: S
       <Reasons board={board} service={service} />
       <nav class="tabs" aria-label="Service">
         {tabs
-          .filter((each) => isManaged || each !== "log")
+          .filter((each) => showsLog || each !== "log")
           .map((each) => (
             <a href={`${linkTo("service", ID)}/${each}`} aria-current={each === tab}>
               {capitalize(each || "overview")}
@@ -73,7 +74,7 @@ export function ServicePage({ service, tab, ...session }: Session & { service: S
       {tab === "" && service.Explanation.Job?.Schedule && <Runs service={service} nowMs={board.atMs} />}
       {tab === "" && <TaskTable board={board} owner={ID} />}
       {tab === "log" &&
-        (isManaged ? <ServiceLog board={board} id={ID} /> : <Empty>Your role cannot read this log.</Empty>)}
+        (showsLog ? <ServiceLog board={board} id={ID} /> : <Empty>Your role cannot read this log.</Empty>)}
       {(tab === "history" || tab === "configuration") && <ServiceSpecs board={board} service={service} tab={tab} />}
     </>
   );
