@@ -394,6 +394,25 @@ test("a follower's client cannot choose another identity through headers", async
   expect(await get(second, ci, "/skep/v1/access", headers)).toMatch(/^403 /);
 });
 
+test("a follower shows a limited viewer only its stack, and neither the metrics nor another identity's view", async () => {
+  const [second] = await threeManagers();
+  const client = await credential("--role viewer --stack shop client");
+  // A new manager keeps events from its first request on.
+  await get(second, client);
+  for (const stack of ["shop", "blog"]) {
+    const label = `--label com.docker.stack.namespace=${stack}`;
+    await skep(first, `network create -d overlay ${label} ${stack}_net`);
+    await skep(first, `service create -d --no-resolve-image --replicas 0 ${label} --name ${stack}_web a`);
+  }
+  await expect.poll(() => viewOf(second)?.table("service").size).toBe(2);
+  const past = `${swarmEvents}&since=1&until=${Math.ceil(Date.now() / 1000)}`;
+  for (const path of ["/services", "/networks", "/skep/v1/journal", past]) {
+    const answer = await get(second, client, path, { "Skep-Credential": "" });
+    expect([path, answer.includes("shop_"), answer.includes("blog")]).toEqual([path, true, false]);
+  }
+  expect(await get(second, client, "/metrics")).toMatch(/^403 /);
+});
+
 test("expiry ends a stream and is refused at a follower, and the name is free again", async () => {
   const [second] = await threeManagers();
   await get(second, await credential("--role viewer other"));

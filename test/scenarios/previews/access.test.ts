@@ -73,7 +73,7 @@ test("a preview gets no secret and no network of production", async () => {
     "networks: [a]}}\nnetworks: {a: {name: shop_default, external: true}}",
   ])
     expect(await ci.deploy("--expires 1h shop-pr-1", `services: {web: {image: web, ${rest}`)).toMatchObject(
-      refused("found"),
+      refused("outside your stacks needs the grant"),
     );
 });
 

@@ -11,6 +11,7 @@ import { hasPairs, missingNetworks } from "../decide/networks.ts";
 import type { Selection } from "../decide/select.ts";
 import { payloadKey } from "../decide/specs.ts";
 import { withErrorOrigin } from "../origin.ts";
+import { refuseUnseen } from "./unseen.ts";
 
 type Rotated = StackPayload & Pick<PayloadChange, "except">;
 
@@ -42,8 +43,10 @@ async function payloadChange(
   client: Client,
 ): Promise<PayloadChange | undefined> {
   const { kind, name, origin, spec } = payload;
-  if (!present && !spec)
+  if (!present && !spec) {
+    await refuseUnseen(payload, stack, client);
     throw new CliError(`${origin}: ${kind} not found: ${name}. Create it with 'skep ${kind} create ${name} FILE'.`);
+  }
   if (!present) return { ...payload, action: "create", others: [] };
   if (!spec) return undefined;
   const {

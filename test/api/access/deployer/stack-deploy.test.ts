@@ -46,7 +46,7 @@ test("deploys, replaces a service with a job, and prunes", async () => {
 test.each([
   ["last: {image: a, volumes: [/etc:/etc]}", "", "needs the grant bind=/etc"],
   ["last: {image: a, networks: {default: {aliases: [blog_web]}}}", "", "refers to the service blog_web"],
-  ["last: {image: a, networks: [blog_net]}", "networks: {blog_net: {external: true}}", "could not be found"],
+  ["last: {image: a, networks: [blog_net]}", "networks: {blog_net: {external: true}}", "network=blog_net"],
   [
     "last: {image: a, networks: [lan]}",
     "networks: {lan: {ipam: {config: [{subnet: 10.9.0.0/24}]}}}",
