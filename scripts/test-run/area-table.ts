@@ -19,7 +19,19 @@ const projectFiles = "images/{indexed-files,large-project,power-cut,project-file
 /** `npm run test:times -- --check` prints the time of each area. */
 export const areas: Readonly<Record<string, Area>> = {
   access: {
-    names: ["access", "audit", "ca", "identity", "keys", "payload", "payloads", "redact", "rotations", "ssh"],
+    names: [
+      "access",
+      "audit",
+      "ca",
+      "identity",
+      "keys",
+      "limited",
+      "payload",
+      "payloads",
+      "redact",
+      "rotations",
+      "ssh",
+    ],
     sources: [
       "src/api/host/",
       "src/cli/{tls,context,saved-host}.ts",
