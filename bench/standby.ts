@@ -84,7 +84,9 @@ async function measureIdle(count: number): Promise<void> {
   const share = async (forSeconds: number): Promise<string> => {
     const before = topology.all.map(cpuOf);
     await sleep(forSeconds * 1_000);
-    return topology.all.map((host, at) => `${((100 * (cpuOf(host) - (before[at] ?? 0))) / forSeconds).toFixed(1)}%`).join(" and ");
+    return topology.all
+      .map((host, at) => `${((100 * (cpuOf(host) - (before[at] ?? 0))) / forSeconds).toFixed(1)}%`)
+      .join(" and ");
   };
   console.log(`CPU of the home and the standby without groups: ${await share(seconds / 4)}`);
   await deploy(count);
@@ -92,7 +94,9 @@ async function measureIdle(count: number): Promise<void> {
   await sleep(70_000);
   const version = async () => (await metricsOf()).match(/^skep_raft_applied_index \d+/m)?.[0];
   const before = await version();
-  console.log(`with ${count} idle groups: ${await share(seconds)}; Raft before and after: ${before}, ${await version()}`);
+  console.log(
+    `with ${count} idle groups: ${await share(seconds)}; Raft before and after: ${before}, ${await version()}`,
+  );
   console.log(`oldest standby ${Math.max(...(await agesOf()))} s`);
 }
 

@@ -70,7 +70,7 @@ export class SimPools {
   }
 
   seenBy(program: SimProgram): Pools {
-    const state = this;
+    const members = () => this.members;
     const standbys = this.#standbys(program);
     const moves = new Map<string, PoolMember>();
     const find = (id: string) => this.members.find((member) => member.id === id);
@@ -81,7 +81,7 @@ export class SimPools {
     const refuse = () => Promise.reject(new SwarmError("Unimplemented", "simulated pools have no restore points"));
     return {
       get members() {
-        return state.members;
+        return members();
       },
       former: [],
       standbys,
@@ -94,7 +94,7 @@ export class SimPools {
         return name ? { name, sizeBytes: 0, usedBytes: 0, fault: "", points: [], pointCount: 0 } : undefined;
       },
       contentOf: () => undefined,
-      copy: async ({ moveId: _, ...member }) => !!moves.set(member.id, member),
+      copy: async (member) => !!moves.set(member.id, member),
       switch: async (id, requireIdle) => {
         await requireIdle();
         const member = moves.get(id);
@@ -118,6 +118,7 @@ export class SimPools {
           }
         }),
       discard: done,
+      erase: async (id) => forget(id),
       discardAllBut: done,
       whileRemovable: async (id, remove) => {
         const result = await remove();

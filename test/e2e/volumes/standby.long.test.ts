@@ -90,7 +90,7 @@ onRealHosts(...needs(["btrfs", "rsync", "git", "setfattr"], "standby", { timeout
     await PooledProject.mountSrv(standby.host);
     await standby.host.startEngine();
     await standby.host.startDaemon();
-    await inCopy("test -e shop_rows/data/done2");
+    await untilCopied("test -e shop_rows/data/done2");
     await untilCopied(
       `test "$(md5sum < shop_rows/data/more)" = "${await shop.sh(`md5sum < ${shop.volumePath}/more`)}"`,
     );

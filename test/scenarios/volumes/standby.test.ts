@@ -213,6 +213,36 @@ describe("the node", () => {
     await cluster.eventually("the row says so", () => swarm.rows[0]?.former.length === 0);
   });
 
+  test("is replaced at once when it is removed, and gets a full copy when it has lost its pool", async () => {
+    const swarm = await started();
+    const { cluster, standby: old = "" } = swarm;
+    const { nodeId } = cluster.host(old);
+    cluster.host(old).powerOff();
+    await cluster.eventually("it is down", () => !cluster.isReady(old));
+    await cluster.do(cluster.user.removeNode(nodeId, true));
+    await cluster.eventually("it is replaced", () => ![old, undefined].includes(swarm.standby), 15_000);
+    await swarm.untilCurrent();
+    const pools = swarm.poolsOf(swarm.standby);
+    pools.pools.clear();
+    await cluster.eventually("it has a copy again", () => pools.received.full === 2 && pools.copies.length > 0);
+  });
+
+  test("may be the home of another pool of the same stack", async () => {
+    const { cluster } = await StandbySwarm.start({ hosts: 2 });
+    const labels = { "skep.snapshots": "standby", "com.docker.stack.namespace": "shop" };
+    for (const { disk } of cluster.hosts) if (disk) disk.isIdle = true;
+    for (const [name, other] of Object.entries({ db: "w2", cache: "w1" })) {
+      await cluster.do(cluster.user.setAvailability(other, "PAUSE"));
+      await cluster.do(cluster.user.create({ name, volume: `${name}-files`, labels }));
+      await cluster.eventually("it runs", () => cluster.running(name).length === 1);
+      await cluster.do(cluster.user.setAvailability(other, "ACTIVE"));
+    }
+    const copied = () => cluster.hosts.map(({ pools }) => pools?.copies.at(-1)?.members[0]?.id).join();
+    await cluster.eventually("each has the other's data", () => copied() === "cache-files,db-files", 60_000);
+    const names = [...(cluster.host("w1").pools?.pools.keys() ?? [])].sort();
+    expect(names).toEqual(["shop", expect.stringMatching(/^shop@/)]);
+  });
+
   test("is not replaced for a reboot, but when it stays down, and deletes its copy when it returns", async () => {
     const swarm = await started();
     const { cluster, standby: old = "" } = swarm;

@@ -2,7 +2,12 @@
 
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { afterMeasurement, anchorOf, type KeptSnapshot, retained } from "../../../src/worker/volumes/standby/retention.ts";
+import {
+  afterMeasurement,
+  anchorOf,
+  type KeptSnapshot,
+  retained,
+} from "../../../src/worker/volumes/standby/retention.ts";
 
 const megabyte = 1024 * 1024;
 
@@ -18,9 +23,9 @@ function play(sizes: readonly number[], older = 100): readonly (number | undefin
   return snapshots.map(({ sequence }) => sizes[sequence]);
 }
 
-test("data that vanishes within minutes leaves a snapshot with nine tenths of it, whatever follows", () => {
+test("data that vanishes within minutes leaves a snapshot with nine tenths of it, whatever follows", async () => {
   const sizes = (min: number, max: number, maxLength: number) => fc.array(fc.integer({ min, max }), { maxLength });
-  fc.assert(
+  await fc.assert(
     fc.property(sizes(1, 1_000, 20), sizes(0, 899, 10), sizes(0, 1_000, 100), (growth, removal, later) => {
       const kept = play([...growth.toSorted((a, b) => a - b), 1_000, ...removal, 0, ...later]);
       expect(kept).toContain(1_000);

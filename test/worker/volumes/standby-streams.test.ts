@@ -33,7 +33,12 @@ describe.skipIf(process.getuid?.() !== 0)(...needs(["btrfs"], "a standby's pool"
     }
     return snapshots.exclusively(async () => {
       await snapshots.receive(snapshot, { order: TransferOrder.fromPartial({}), signal, pipe });
-      await snapshots.store({ id: "id", epoch: 1, isReceiving: true, snapshots: [...(snapshots.index?.snapshots ?? []), snapshot] });
+      await snapshots.store({
+        id: "id",
+        epoch: 1,
+        isReceiving: true,
+        snapshots: [...(snapshots.index?.snapshots ?? []), snapshot],
+      });
     }, signal);
   }
 

@@ -152,7 +152,7 @@ export class StandbySteps {
 
   #stateOf(pool: PoolSnapshots): StandbyState {
     const { id = "", epoch = 0, isReceiving = false } = pool.index ?? {};
-    const snapshots = this.#snapshotsOf(pool).map(({ contents: _, ...snapshot }) => snapshot);
+    const snapshots = this.#snapshotsOf(pool);
     return { id, pool: pool.pool, epoch, isReceiving, snapshots, usedBytes: pool.usedBytes };
   }
 
