@@ -36,32 +36,29 @@ const faults: readonly Fault[] = [
   },
 ];
 
-test.each([1, 2].map(freshSeed))(
-  "some node always has a whole copy, which never gets older: seed %i",
-  async (seed) => {
-    const random = new SeededRandom(seed);
-    const swarm = await StandbySwarm.start({ seed, isSilent: true });
-    const { cluster } = swarm;
-    await swarm.create({ dataPolicy: "pin" });
-    await swarm.untilCurrent();
-    const [container] = cluster.running("db");
-    let newest = 0;
-    const isSafe = (): boolean => {
-      const counts = cluster.hosts.flatMap(
-        ({ pools }) => pools?.copies.map(({ files }) => files?.["data"]?.count ?? -1) ?? [],
-      );
-      const hasNewest = Math.max(...counts) >= newest;
-      newest = Math.max(...counts);
-      return hasNewest && counts.every((count) => count > 0);
-    };
-    for (let round = 0; round < 12; round++) {
-      const undo = await random.pick(faults)?.(swarm, random.pick(cluster.hosts) ?? expect.unreachable());
-      await cluster.throughout("the copies are safe", isSafe, random.int(40_000));
-      await undo?.();
-      await cluster.throughout("the copies are safe", isSafe, 3_000 + random.int(10_000));
-    }
-    await swarm.untilCurrent(180_000);
-    await cluster.eventually("one node has a copy", () => isSafe() && swarm.holders.length === 1, 150_000);
-    expect(cluster.running("db")[0]?.containerId).toBe(container?.containerId);
-  },
-);
+test.each([1, 2].map(freshSeed))("some node always has a whole copy, which never gets older: seed %i", async (seed) => {
+  const random = new SeededRandom(seed);
+  const swarm = await StandbySwarm.start({ seed, isSilent: true });
+  const { cluster } = swarm;
+  await swarm.create({ dataPolicy: "pin" });
+  await swarm.untilCurrent();
+  const [container] = cluster.running("db");
+  let newest = 0;
+  const isSafe = (): boolean => {
+    const counts = cluster.hosts.flatMap(
+      ({ pools }) => pools?.copies.map(({ files }) => files?.["data"]?.count ?? -1) ?? [],
+    );
+    const hasNewest = Math.max(...counts) >= newest;
+    newest = Math.max(...counts);
+    return hasNewest && counts.every((count) => count > 0);
+  };
+  for (let round = 0; round < 12; round++) {
+    const undo = await random.pick(faults)?.(swarm, random.pick(cluster.hosts) ?? expect.unreachable());
+    await cluster.throughout("the copies are safe", isSafe, random.int(40_000));
+    await undo?.();
+    await cluster.throughout("the copies are safe", isSafe, 3_000 + random.int(10_000));
+  }
+  await swarm.untilCurrent(180_000);
+  await cluster.eventually("one node has a copy", () => isSafe() && swarm.holders.length === 1, 150_000);
+  expect(cluster.running("db")[0]?.containerId).toBe(container?.containerId);
+});
