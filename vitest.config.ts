@@ -30,7 +30,6 @@ const integration = [
   "test/compose/{real-stacks,specification}.test.ts",
   "test/manager/{ca/rotation,service-metrics}.test.ts",
   "test/restic/host.test.ts",
-  "test/worker/volumes/standby-streams.test.ts",
   "test/scripts/{steps,test-run}.test.ts",
   "test/store/certificates/bundle.test.ts",
   "test/worker/{backups/checkouts,container-network,kill-command,payloads,prober}.test.ts",

@@ -30,35 +30,47 @@ const faults: readonly Fault[] = [
     for (const pool of swarm.poolsOf("w1").pools.values()) pool.index &&= { ...pool.index, snapshots: [] };
     return () => undefined;
   },
-  async ({ cluster, standby = "w2" }) => {
+  // The successor of a drained standby takes its time.
+  async (swarm) => {
+    const { cluster, standby = "w2" } = swarm;
+    const next = swarm.poolsOf(standby === "w2" ? "w3" : "w2");
+    next.receiveMs = 25_000;
     await cluster.do(cluster.user.setAvailability(standby, "DRAIN"));
-    return () => cluster.do(cluster.user.setAvailability(standby, "ACTIVE"));
+    return () => {
+      next.receiveMs = 100;
+      return cluster.do(cluster.user.setAvailability(standby, "ACTIVE"));
+    };
   },
 ];
 
-test.each([1, 2].map(freshSeed))("some node always has a whole copy, which never gets older: seed %i", async (seed) => {
-  const random = new SeededRandom(seed);
-  const swarm = await StandbySwarm.start({ seed, isSilent: true });
-  const { cluster } = swarm;
-  await swarm.create({ dataPolicy: "pin" });
-  await swarm.untilCurrent();
-  const [container] = cluster.running("db");
-  let newest = 0;
-  const isSafe = (): boolean => {
-    const counts = cluster.hosts.flatMap(
-      ({ pools }) => pools?.copies.map(({ files }) => files?.["data"]?.count ?? -1) ?? [],
-    );
-    const hasNewest = Math.max(...counts) >= newest;
-    newest = Math.max(...counts);
-    return hasNewest && counts.every((count) => count > 0);
-  };
-  for (let round = 0; round < 12; round++) {
-    const undo = await random.pick(faults)?.(swarm, random.pick(cluster.hosts) ?? expect.unreachable());
-    await cluster.throughout("the copies are safe", isSafe, random.int(40_000));
-    await undo?.();
-    await cluster.throughout("the copies are safe", isSafe, 3_000 + random.int(10_000));
-  }
-  await swarm.untilCurrent(180_000);
-  await cluster.eventually("one node has a copy", () => isSafe() && swarm.holders.length === 1, 150_000);
-  expect(cluster.running("db")[0]?.containerId).toBe(container?.containerId);
-});
+test.each([freshSeed(1), freshSeed(2)])(
+  "some node always has a whole copy, which never gets older: seed %i",
+  async (seed) => {
+    const random = new SeededRandom(seed);
+    const swarm = await StandbySwarm.start({ seed, isSilent: true });
+    const { cluster } = swarm;
+    await swarm.create({ dataPolicy: "pin" });
+    await swarm.untilCurrent();
+    const [container] = cluster.running("db");
+    let newest = 0;
+    const isSafe = (): boolean => {
+      const counts = cluster.hosts.flatMap(
+        ({ pools }) => pools?.copies.map(({ files }) => files?.["data"]?.count ?? -1) ?? [],
+      );
+      const hasNewest = Math.max(...counts) >= newest;
+      newest = Math.max(...counts);
+      return hasNewest && counts.every((count) => count > 0);
+    };
+    for (let round = 0; round < 12; round++) {
+      // Every seed has a drain.
+      const fault = round === 0 ? faults.at(-1) : random.pick(faults);
+      const undo = await fault?.(swarm, random.pick(cluster.hosts) ?? expect.unreachable());
+      await cluster.throughout("the copies are safe", isSafe, random.int(40_000) + (round === 0 ? 10_000 : 0));
+      await undo?.();
+      await cluster.throughout("the copies are safe", isSafe, 3_000 + random.int(10_000));
+    }
+    await swarm.untilCurrent(180_000);
+    await cluster.eventually("one node has a copy", () => isSafe() && swarm.holders.length === 1, 150_000);
+    expect(cluster.running("db")[0]?.containerId).toBe(container?.containerId);
+  },
+);

@@ -79,6 +79,41 @@ describe("cycles", () => {
     expect(swarm.poolsOf(swarm.standby).copies.at(-1)?.files?.["data"]?.count).toBeGreaterThanOrEqual(before);
   });
 
+  test("a home sends four first copies at a time, and the others wait without a problem", async () => {
+    const swarm = await StandbySwarm.start({ hosts: 2 });
+    const { cluster } = swarm;
+    diskOf(swarm).isIdle = true;
+    swarm.poolsOf("w2").receiveMs = 60_000;
+    await cluster.do(cluster.user.setAvailability("w2", "PAUSE"));
+    for (const name of ["a", "b", "c", "d", "e"])
+      await cluster.do(cluster.user.create({ name, volume: name, labels: { "skep.snapshots": "standby" } }));
+    await cluster.eventually("all run", () => cluster.containers().length === 5);
+    await cluster.do(cluster.user.setAvailability("w2", "ACTIVE"));
+    await cluster.advance(55_000);
+    expect([swarm.poolsOf("w2").pools.size, problemsOf(swarm)]).toEqual([4, []]);
+    await cluster.eventually("all have a copy", () => swarm.poolsOf("w2").copies.length === 5, 100_000);
+  });
+
+  test("a snapshot whose receipt the leader has missed is not sent again", async () => {
+    const swarm = await started();
+    const { cluster } = swarm;
+    const { received } = swarm.poolsOf(swarm.standby);
+    const { transfers } = cluster.leading as LeaderRuntime;
+    const run = transfers.run.bind(transfers);
+    const spy = vi.spyOn(transfers, "run").mockImplementation(async (nodeId, order, ...rest) => {
+      const result = await run(nodeId, order, ...rest);
+      if (order.step !== TransferStep.STANDBY_RECEIVE) return result;
+      spy.mockRestore();
+      throw new SwarmError("Unavailable", "the answer was lost");
+    });
+    const expected = { full: 1, incremental: received.incremental + 1 };
+    await cluster.advance(500);
+    writesOf(swarm);
+    diskOf(swarm).isIdle = true;
+    await cluster.advance(40_000);
+    expect([received, swarm.ageMs < 11_000]).toEqual([expected, true]);
+  });
+
   test("a difference that the standby keeps refusing is replaced by a full copy", async () => {
     const swarm = await started();
     const pools = swarm.poolsOf(swarm.standby);

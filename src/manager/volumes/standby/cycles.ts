@@ -66,10 +66,14 @@ export class Cycles {
     return this.copied !== undefined && this.#failure === undefined;
   }
 
+  /** The first cycle to a new standby is under way. It takes as long as the data needs. */
+  get isFirstCopy(): boolean {
+    return !this.row.isComplete && !this.copied && !this.#failure;
+  }
+
   /** Why the standby is behind. Empty: it is not. Undefined: it is too early to tell. */
   get fault(): string | undefined {
-    const isFirstCopy = !this.row.isComplete && !this.copied && !this.#failure;
-    if (isFirstCopy || this.#modules.clock.monotonic() - this.#sinceMs < lateMs) return this.copied && "";
+    if (this.isFirstCopy || this.#modules.clock.monotonic() - this.#sinceMs < lateMs) return this.copied && "";
     return this.#failure ? messageOf(this.#failure) : "the changes are copied more slowly than they are written";
   }
 

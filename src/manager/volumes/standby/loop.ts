@@ -24,6 +24,8 @@ const lookMs = 5_000;
 const upkeepMs = 60_000;
 /** @limit Volumes: time for which a standby outlasts its label or its project */
 const lingerMs = 60_000;
+/** @limit Volumes: first copies to standbys that one node sends at a time */
+const firstCopiesMax = 4;
 const faultLengthMax = 500;
 
 type Modules = UpkeepModules &
@@ -51,15 +53,11 @@ export class StandbyLoop extends LeaderLoop<Modules> {
   #cycleCount = 0;
 
   override run(signal: AbortSignal): Promise<void> {
-    const { metrics, store } = this.modules;
     // @metric {volume} On the leader. Absent until the first copy is complete.
-    metrics.collected("skep_standby_age_seconds", "The time since a standby last equalled its home.", () =>
-      (signal.aborted ? [] : [...new Set([...store.table("standby").all()].flatMap(({ volumes }) => volumes))]).flatMap(
-        (volume) => {
-          const ageMs = this.ofVolume(volume)?.ageMs;
-          return ageMs === undefined ? [] : { labels: { volume }, value: ageMs / 1000 };
-        },
-      ),
+    this.modules.metrics.collected(
+      "skep_standby_age_seconds",
+      "The time since a standby last equalled its home.",
+      () => (signal.aborted ? [] : this.#ages()),
     );
     return super.run(signal);
   }
@@ -132,6 +130,14 @@ export class StandbyLoop extends LeaderLoop<Modules> {
     return lookMs;
   }
 
+  #ages() {
+    const names = new Set([...this.modules.store.table("standby").all()].flatMap(({ volumes }) => volumes));
+    return [...names].flatMap((volume) => {
+      const ageMs = this.ofVolume(volume)?.ageMs;
+      return ageMs === undefined ? [] : { labels: { volume }, value: ageMs / 1000 };
+    });
+  }
+
   get #isConcerned(): boolean {
     return this.#labelled.size > 0 || this.modules.store.table("standby").size > 0;
   }
@@ -165,7 +171,7 @@ export class StandbyLoop extends LeaderLoop<Modules> {
     const { clock } = this.modules;
     const watch = this.#watchOf(row);
     const { upkeep } = watch;
-    const cycles = this.#cyclesOf(row);
+    const cycles = this.#awaitsTurn(row, watch) ? undefined : this.#cyclesOf(row);
     watch.superfluousSinceMs = undefined;
     const report = this.#reportOf(row, watch);
     const isDue = clock.monotonic() >= watch.upkeepDueMs;
@@ -180,6 +186,14 @@ export class StandbyLoop extends LeaderLoop<Modules> {
       if (row.isComplete) this.#upkeepJobs.start(`${row.id} needs`, (own) => upkeep.provide(row, own));
       if (row.isComplete && cycles?.isCurrent) await upkeep.dropFormer(row, true, signal);
     });
+  }
+
+  /** Many full copies at once would delay the cycles of the home's other pools. */
+  #awaitsTurn(row: Standby, watch: Watch): boolean {
+    if (row.isComplete || (watch.cycles && keyOf(watch.cycles.row) === keyOf(row))) return false;
+    this.#stop(watch);
+    const copying = this.#cycleJobs.running.filter((each) => each.isFirstCopy && each.row.home === row.home);
+    return copying.length >= firstCopiesMax;
   }
 
   /** The row with what the cycles have achieved, unless it says that already. */
@@ -212,11 +226,8 @@ export class StandbyLoop extends LeaderLoop<Modules> {
     if (row.home !== "") return this.#upkeepJobs.start(row.id, change(withNodes(row, { home: "", nodeId: "" })));
     this.#upkeepJobs.start(row.id, async (signal) => {
       watch.upkeepDueMs = nowMs + upkeepMs;
-      await upkeep.dropFormer(
-        row,
-        row.volumes.some((id) => wanted.volumes.has(id)),
-        signal,
-      );
+      const hasSuccessor = row.volumes.some((id) => wanted.volumes.has(id));
+      await upkeep.dropFormer(row, hasSuccessor, signal);
       if (store.table("standby").get(row.id)?.former.length === 0)
         await writer.update((tx) => tx.delete("standby", row.id));
     });
@@ -225,7 +236,6 @@ export class StandbyLoop extends LeaderLoop<Modules> {
   /** Starts the cycles for the row's present nodes, unless they run. */
   #cyclesOf(row: Standby): Cycles | undefined {
     const watch = this.#watchOf(row);
-    const keyOf = ({ home, pool, epoch, nodeId }: Standby) => [home, pool, epoch, nodeId].join();
     if (watch.cycles && keyOf(watch.cycles.row) === keyOf(row)) return watch.cycles;
     this.#stop(watch);
     if (row.nodeId === "") return undefined;
@@ -250,4 +260,9 @@ export class StandbyLoop extends LeaderLoop<Modules> {
       textDueMs: 0,
     }));
   }
+}
+
+/** Cycles end when this changes. */
+function keyOf({ home, pool, epoch, nodeId }: Standby): string {
+  return [home, pool, epoch, nodeId].join();
 }

@@ -87,7 +87,10 @@ export class Upkeep {
     }
   }
 
-  /** Has each former node delete its snapshots. One that is away is asked again later. */
+  /**
+   * Has each former node delete its snapshots. One that is away is asked again later, and with `sparesHeld` also
+   * one that holds a snapshot from before a sudden loss.
+   */
   async dropFormer(row: Standby, sparesHeld: boolean, signal: AbortSignal): Promise<void> {
     const { store, jobs, time, log } = this.#modules;
     for (const nodeId of row.former) {

@@ -126,7 +126,8 @@ export class HostSnapshots extends PoolSnapshots {
     const options = { directories: { copy: this.#path }, signal };
     try {
       const exit = await runOnPipe(command, options, (outgoing) => this.#withRoom(pipe(outgoing)));
-      if (exit.code !== 0) throw exitError("btrfs receive", exit);
+      if (exit.code !== 0)
+        throw exitError("btrfs receive", { ...exit, message: exit.message.replace(/^Chroot to \S+ ?/, "") });
       const script = 'sync -f .; exec btrfs subvolume show "$1"';
       const shown = (await this.isIntact(snapshot)) ? await shell(this.#path, script, this.pathOf(snapshot)) : "";
       if (fieldOf(shown, "Received UUID") !== snapshot.uuid || fieldOf(shown, "Flags") !== "readonly")
