@@ -248,6 +248,7 @@ export class Worker {
       nodeId: options.nodeId,
       loader,
       projectFiles,
+      imageCollector: this.#imageCollector,
       poolMover,
       quiesced: this.#tasks.quiesced,
     });
@@ -273,6 +274,7 @@ export class Worker {
           imageCollector: this.#imageCollector,
           failedLogs: this.#failedLogs,
           tasks: this.#tasks,
+          projectFiles,
           running: () => this.#tasks.running,
           paths: () => this.#networks.paths,
           findTask: (taskId) => this.#tasks.find(taskId),

@@ -6,6 +6,7 @@ import type { RemovalModules } from "../engine-modules.ts";
 import type { WorkerHost } from "../host-modules.ts";
 import type { ImageCollector } from "../images/collector.ts";
 import type { FailedLogs, RetainedLogs } from "../logs/index.ts";
+import type { ProjectFiles } from "../project-files/project-files.ts";
 import type { LocalState } from "../state.ts";
 
 export type EraseModules = RemovalModules &
@@ -15,6 +16,7 @@ export type EraseModules = RemovalModules &
     readonly usageCopy?: () => LocalUsageCopy | undefined;
     readonly imageCollector: ImageCollector | undefined;
     readonly failedLogs: FailedLogs | undefined;
+    readonly projectFiles: ProjectFiles | undefined;
     readonly retainedLogs?: RetainedLogs | undefined;
   };
 

@@ -6,6 +6,8 @@ import { imageKey, imageMatcher, sparingSource, stackIn, stackLabel } from "../.
 import { taskLabel } from "../container/names.ts";
 import { keysOf } from "../images/collector.ts";
 import { repositoryOf } from "../images/ledger.ts";
+import { needsOf } from "../volumes/standby/needs.ts";
+import { dropCopiesOf } from "../volumes/standby/steps.ts";
 import { findPaths, findVolumes } from "./data.ts";
 import type { EraseModules, Findings } from "./findings.ts";
 
@@ -23,6 +25,7 @@ export async function eraseStack(
     if (deletes) await requireNoTasks(request.stack, modules, signal);
     for (const find of [findVolumes, findPaths, findImages, findTraces]) await find(request, found, modules, signal);
     notePools(found, modules);
+    if (deletes) await dropStandbys(erasedIdsOf(request, found), modules, signal);
     for (const erase of deletes ? [...found.data.values(), ...found.images.values()] : [])
       await erase()?.catch(noteError);
     // A volume that a container still uses must keep its files in its pool.
@@ -74,16 +77,30 @@ async function findImages(request: EraseRequest, found: Findings, modules: Erase
   }
 }
 
-function findTraces(
-  { parts, sparedData, erasureKey }: EraseRequest,
-  found: Findings,
-  modules: EraseModules,
+/** A standby keeps the images and the files of its tasks, so it goes before them. */
+async function dropStandbys(
+  ids: readonly string[],
+  { pools, engine }: EraseModules,
+  signal: AbortSignal,
 ): Promise<void> {
-  const { tasks, state, pools, failedLogs, retainedLogs, volumeFiles, usageCopy } = modules;
-  const serviceIds = new Set(parts?.serviceIds);
+  if (pools === undefined) return;
+  await dropCopiesOf(pools.standbys, ids, signal);
+  await engine.protectImages?.(needsOf(pools.standbys, "images"), signal);
+}
+
+/** The erased volumes and paths, with those of which the node may have only a standby copy or a listing. */
+function erasedIdsOf({ parts, sparedData }: EraseRequest, found: Findings): readonly string[] {
   const isOwn = (id: string) => !sparingSource(sparedData, id) && !found.foreignVolumes.includes(id) && !found.kept[id];
-  const ids = [...[...(parts?.data ?? []), ...(parts?.backups ?? [])].filter(isOwn), ...found.data.keys()];
+  return [...[...(parts?.data ?? []), ...(parts?.backups ?? [])].filter(isOwn), ...found.data.keys()];
+}
+
+function findTraces(request: EraseRequest, found: Findings, modules: EraseModules): Promise<void> {
+  const { parts, erasureKey } = request;
+  const { tasks, state, pools, projectFiles, failedLogs, retainedLogs, volumeFiles, usageCopy } = modules;
+  const serviceIds = new Set(parts?.serviceIds);
+  const ids = erasedIdsOf(request, found);
   found.traces.push(
+    () => projectFiles?.removeUnused(),
     ...ids.flatMap((id) => [() => pools?.erase(id), () => volumeFiles?.increments?.forget(id)]),
     () => failedLogs?.erase(serviceIds),
     () => retainedLogs?.files.erase(serviceIds),

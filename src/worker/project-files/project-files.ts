@@ -71,7 +71,12 @@ export class ProjectFiles {
     const check = { id: `standby-${++this.#userChecks}`, spec: { container } };
     const owner = container && (await this.ownerOf(check, signal));
     await mapAtMost(ids, downloadsAtOnce, (id) => this.#modules.copies.provide(id, owner, signal));
-    await this.#modules.copies.keepOnly(() => [...this.#leases].flatMap((each) => each()));
+    await this.removeUnused();
+  }
+
+  /** Removes the copies that no task and no standby needs. */
+  removeUnused(): Promise<void> {
+    return this.#modules.copies.keepOnly(() => [...this.#leases].flatMap((each) => each()));
   }
 
   /** The user that the task runs as. NotFound: its image must be pulled first. */

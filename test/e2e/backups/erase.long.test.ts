@@ -3,7 +3,7 @@
 
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { repositoryNameOf } from "../../../src/model/index.ts";
 import { needs, programPath } from "../../support/programs.ts";
@@ -18,6 +18,7 @@ import { PooledProject } from "../support/pooled-project.ts";
 import { nodeStates, startSwarm } from "../support/swarm.ts";
 
 const timeoutMs = 200_000;
+const registryImage = "127.0.0.1:5000/shop/pooled:1";
 const title = needs(["restic", "weed", "btrfs", "rsync", "git", "docker-buildx"], "stack erase", { timeout: 480_000 });
 
 /** Where the command says that the marker remains: the checkout, the build cache, and the engines' databases. */
@@ -47,7 +48,11 @@ function filesOf(name: string, marker: string) {
     command: ["sh", "-c", script],
     environment: { MARK: marker },
     stop_signal: "KILL",
-    deploy: { labels, placement: { constraints: [`node.hostname==${node}`] }, update_config: { monitor: "1ms" } },
+    deploy: {
+      labels,
+      placement: { constraints: [`node.hostname${node.startsWith("!") ? "" : "=="}${node}`] },
+      update_config: { monitor: "1ms" },
+    },
     ...rest,
   });
   const built = { image: undefined, build: ".", secrets: ["key"], configs: ["conf"] };
@@ -57,10 +62,10 @@ function filesOf(name: string, marker: string) {
       volumes: ["rows:/d", "./site:/site", "./conf.txt:/conf.txt:ro", "./files:/files", "/anonymous"],
     }),
     pooled: service(
-      "h2",
+      "!=h3",
       `${writes("/d /www")}; sleep 1d`,
-      { volumes: ["pooled:/d", "./www:/www"] },
-      { "skep.snapshots": "local" },
+      { image: registryImage, volumes: ["pooled:/d", "./www:/www", "./conf.txt:/conf.txt:ro"] },
+      { "skep.snapshots": "standby" },
     ),
     guest: service(
       "h2",
@@ -112,6 +117,19 @@ onRealHosts(...title, () => {
     };
     await compose("up -d --build");
     return compose;
+  }
+
+  /** Each host has the registry at its own 127.0.0.1, because engines use plain HTTP only there. */
+  async function pushMarkedImage(): Promise<void> {
+    const serve = `${process.execPath} ${resolve("test/e2e/support/registry-server.mjs")} 5000 ${hosts.run.path}/registry ""`;
+    for (const host of hosts.all)
+      await host.exec(["sh", "-c", `setsid ${serve} > /run/registry.log 2>&1 < /dev/null &`]);
+    const docker = (...args: readonly string[]) => hosts.host(1).docker(args, { to: "engine" });
+    await docker("run", "--name", "marked", "--network", "none", busybox.name, "sh", "-c", `echo ${marker} > /pulled`);
+    await docker("commit", "marked", registryImage);
+    await docker("rm", "marked");
+    await until("the registry has the image", () => docker("push", registryImage));
+    await docker("rmi", registryImage);
   }
 
   async function foundOn(host: Host, text = marker): Promise<readonly string[]> {
@@ -173,10 +191,11 @@ onRealHosts(...title, () => {
     const h2 = hosts.host(2);
     const h3 = hosts.host(3);
     await h2.exec(["sh", "-ec", "mkdir -p /srv/theirs; echo notes > /srv/theirs/notes"]);
+    await pushMarkedImage();
     await deploy("shop", marker);
     otherCompose = await deploy("shop_v2", otherMarker);
-    await until("the pool has a restore point", () =>
-      h2.exec(["sh", "-c", `ls ${h2.daemon.dataDirectory}-pools/shop/mnt/points/0*`]),
+    await until("the pool has a standby", async () =>
+      /h\d, \d+ seconds? old/.test(await skep("volume ls --format {{.Standby}}")),
     );
     await skep("backup run");
     // A restore leaves set-aside copies, a directory that no mount has created, and the logs of stopped containers.
@@ -188,7 +207,9 @@ onRealHosts(...title, () => {
       /h1.*images/,
       /h2.*retained-logs/,
       /h2.*failed-logs/,
-      /h2.*-pools.*points/,
+      /-pools.*points/,
+      /-pools.*standby/,
+      /h2.*\/fs\/pulled/,
       /h2.*skep-aside/,
       /h3.*shop_far/,
     ])
@@ -203,6 +224,12 @@ onRealHosts(...title, () => {
     expect
       .soft(JSON.parse(month ?? ""))
       .toMatchObject({ Stack: "shop", MemoryByteHours: positive, VolumeBytes: positive, BackupBytes: positive });
+
+    const bind = ["--network", "none", "-v", "/srv/shop/site:/site:ro", busybox.name];
+    await h2.docker(["create", "--name", "reader", ...bind, "true"], { to: "engine" });
+    const declined = await hosts.host(1).skep(["stack", "erase", "shop"], { input: "n\n", mayFail: true, timeoutMs });
+    expect.soft(declined.stdout).toContain("path /srv/shop/site on h2: container reader uses it");
+    await h2.docker(["rm", "reader"], { to: "engine" });
 
     await h3.killDaemon();
     await until("h3 is down", async () => (await nodeStates(hosts.host(1)))["h3"]?.startsWith("Down"));

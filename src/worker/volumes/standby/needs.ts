@@ -3,12 +3,12 @@
 import type { StandbyOrder } from "../../../gen/skep/v1/transfer.ts";
 import { deepEqual } from "../../../model/index.ts";
 import type { EngineModules } from "../../engine-modules.ts";
-import { pullIfMissing } from "../../images/missing.ts";
+import { type PullModules, pullIfMissing } from "../../images/missing.ts";
 import type { ProjectFiles } from "../../project-files/project-files.ts";
 import { Semaphore } from "../../tasks/semaphore.ts";
 import type { PoolSnapshots, StandbyPools } from "./snapshots.ts";
 
-export interface NeedsModules extends EngineModules {
+export interface NeedsModules extends EngineModules, Pick<PullModules, "imageCollector"> {
   readonly projectFiles?: ProjectFiles | undefined;
 }
 
@@ -20,18 +20,18 @@ export class StandbyNeeds {
   constructor(pools: StandbyPools, modules: NeedsModules) {
     this.#pools = pools;
     this.#modules = modules;
-    modules.projectFiles?.keep(() => this.#all("files"));
+    modules.projectFiles?.keep(() => needsOf(pools, "files"));
   }
 
   /** The index lists the needs first, so that no cleanup takes them meanwhile, or after a restart. */
   async provide(pool: PoolSnapshots, { images, files }: StandbyOrder, signal: AbortSignal): Promise<void> {
-    const { engine, projectFiles } = this.#modules;
+    const { projectFiles } = this.#modules;
     const needs = { images: images.map(({ image }) => image), files };
     if (!deepEqual(needs, pool.index?.needs))
       await pool.exclusively(async () => pool.index && pool.store({ ...pool.index, needs }), signal);
     try {
       for (const needed of images) {
-        await pullIfMissing(engine, needed, signal);
+        await pullIfMissing(this.#modules, needed, signal);
         if (needed.mountedFiles.length > 0) await projectFiles?.fetch(needed.mountedFiles, needed, signal);
       }
       await projectFiles?.fetch(files, undefined, signal);
@@ -42,10 +42,14 @@ export class StandbyNeeds {
 
   /** Protects the images of all standbys on this node, and no others. */
   protect(signal: AbortSignal): Promise<void> {
-    return this.#turn.run(0, async () => this.#modules.engine.protectImages?.(this.#all("images"), signal), signal);
+    return this.#turn.run(
+      0,
+      async () => this.#modules.engine.protectImages?.(needsOf(this.#pools, "images"), signal),
+      signal,
+    );
   }
+}
 
-  #all(kind: "images" | "files"): readonly string[] {
-    return [...new Set(this.#pools.all.flatMap(({ index }) => index?.needs?.[kind] ?? []))];
-  }
+export function needsOf(pools: StandbyPools, kind: "images" | "files"): readonly string[] {
+  return [...new Set(pools.all.flatMap(({ index }) => index?.needs?.[kind] ?? []))];
 }

@@ -15,6 +15,7 @@ import type { Restic } from "../../../model/index.ts";
 import type { DumpLoader } from "../../backups/dump-loader.ts";
 import type { BackupStepsModules } from "../../backups/steps.ts";
 import type { EngineModules } from "../../engine-modules.ts";
+import type { PullModules } from "../../images/missing.ts";
 import type { ProjectFiles } from "../../project-files/project-files.ts";
 import type { PoolMover } from "../pools/mover.ts";
 import type { QuiescedVolumes } from "../quiesced.ts";
@@ -31,6 +32,7 @@ const sweepMs = 60 * 60_000;
 
 export interface TransferJobsModules
   extends EngineModules,
+    Pick<PullModules, "imageCollector">,
     SyncStateModules,
     Pick<BackupStepsModules, "nodeId" | "execs"> {
   /** Absent: the engine is on another host. */

@@ -14,7 +14,7 @@ import type { DumpLoader } from "../../backups/dump-loader.ts";
 import { ScratchCopies, scratchLabels } from "../../backups/scratch-copies.ts";
 import { BackupSteps, type BackupStepsModules, type WithPoint } from "../../backups/steps.ts";
 import type { EngineModules } from "../../engine-modules.ts";
-import { pullIfMissing } from "../../images/missing.ts";
+import { type PullModules, pullIfMissing } from "../../images/missing.ts";
 import type { PoolMover } from "../pools/mover.ts";
 import { PoolSteps } from "../pools/steps.ts";
 import { replacingLabels, stagingBaseOf } from "./directories.ts";
@@ -34,6 +34,7 @@ import { restoredLabelsOf, type SyncStateModules, storedStateOf, withSyncState }
 
 export interface TransferStepsModules
   extends EngineModules,
+    Pick<PullModules, "imageCollector">,
     SyncStateModules,
     Pick<BackupStepsModules, "nodeId" | "execs"> {
   readonly files: VolumeFiles;
@@ -209,7 +210,7 @@ export class TransferSteps {
       case TransferStep.PUT_BACK:
         return this.#putBack(step);
       case TransferStep.PULL:
-        return pullIfMissing(this.#modules.engine, order, signal).then(() => ({}));
+        return pullIfMissing(this.#modules, order, signal).then(() => ({}));
       case TransferStep.DISCARD:
         return this.#volumes.discard(order, signal).then(() => ({}));
       default:

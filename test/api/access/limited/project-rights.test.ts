@@ -158,3 +158,12 @@ test.each([
   await agency.ok("admin", "volume dismiss shop_data");
   expect(await isReported()).toBe(false);
 });
+
+test("only an admin erases a project, also what a deployer's `down -v` has left", async () => {
+  const { ok, skep } = await backedUp();
+  await ok("freelancer", "shop down -v");
+  expect((await skep("freelancer", "stack erase -y shop")).err).toContain("needs the role admin");
+  expect((await ok("admin", "stack erase -y shop")).out).toMatch(/credential freelancer\n.*the backups of shop_data/s);
+  expect((await skep("admin", "stack erase shop")).err).toBe("Nothing found in stack: shop\n");
+  expect((await ok("admin", "backup snapshots -q blog_data")).out).not.toBe("");
+});
