@@ -41,7 +41,7 @@ export function UsagePage() {
             <tr>
               <th>{stack ? "Period" : "Stack"}</th>
               <th class="number">CPU hours</th>
-              <th class="number">Memory GiB-hours</th>
+              <th class="number">Mem GiB-h</th>
               <th class="wide number">Network in</th>
               <th class="wide number">Network out</th>
               <th class="number">Requests</th>
