@@ -63,7 +63,6 @@ function filtersFor(sight: Sight): RowFilters {
     stack: ofStack,
     stackLock: ofStack,
     project: ofStack,
-    leftGuards: ofStack,
     protection: (row) => (sight.hasStack(row.stack) || sight.hasSite(row.id)) && row,
     certificate: (row) => sight.hasSite(row.id) && row,
     volume: ofVolume,
