@@ -8,6 +8,7 @@ import { Release } from "../../../../src/gen/skep/v1/releases.ts";
 import { Recovery, type RecoveryModules } from "../../../../src/manager/backups/recovery/recovery.ts";
 import { taskAssignment } from "../../../../src/manager/dispatcher/index.ts";
 import { NodeCalls } from "../../../../src/manager/dispatcher/node-calls.ts";
+import { Eraser } from "../../../../src/manager/erasure/index.ts";
 import { TaskContainers } from "../../../../src/manager/exec/containers.ts";
 import { UsageCollector } from "../../../../src/manager/usage/index.ts";
 import { Mover } from "../../../../src/manager/volumes/mover/index.ts";
@@ -86,11 +87,14 @@ function addLeaderParts({ store, writer, clock, node }: Swarm): void {
     labels: {},
   };
   const restic = { snapshots: async () => [snapshot] } as unknown as RecoveryModules["restic"];
+  // A plan uses neither control nor the backup target's writes.
+  const forPlans = { ...modules, calls, stackBackups: { findUnowned: async () => [] } };
   Object.assign(node.parts, {
     mover,
     usage: new UsageCollector(modules),
     recovery: new Recovery({ ...modules, archives, promoter, taskAssignment, restic }),
     containers: new TaskContainers(store, calls),
+    eraser: new Eraser(forPlans as unknown as ConstructorParameters<typeof Eraser>[0]),
     nodeImages: { findTag: async () => [] },
   });
 }

@@ -32,6 +32,7 @@ const uncounted: Readonly<Record<string, string>> = {
   "/tasks/{id}/logs": "streams from the node of one task",
   "/skep/v1/sites/logs": "reads the proxies' files",
   "/skep/v1/usage/history": "reads the manager's files",
+  "/skep/v1/usage/months": "reads the manager's files",
   "/skep/v1/nodes/{id}/paths": "asks one node about its routes to the others",
   "/skep/v1/backups/{id}/files": "reads one snapshot",
   "/skep/v1/kept-backups": "reads the backup target",
