@@ -1,6 +1,6 @@
 #!/usr/bin/env -S node --max-semi-space-size=32 --
-// Starts the built CLI or daemon. bin/skep runs this file with a heap that suits the host, see
-// docs/internals/decisions.md. The `--` above stops Node from reading our `--env-file` as its own flag.
+// Starts the built CLI or daemon. bin/skep runs this file with a heap that suits the host.
+// The `--` above stops Node from reading our `--env-file` as its own flag.
 // This file keeps to the syntax of Node 8, so that an old Node gets as far as the next line.
 require("./node-version.js");
 const { existsSync } = require("node:fs");

@@ -1,4 +1,7 @@
 // Loads the commands that a command line needs. Loading all of them takes as long as starting Node.
+//
+// One import of a constant can pull in the generated protobuf code, so test/e2e/install/start.test.ts checks what the
+// frequent commands load.
 import type { Commands, Noun, Verb } from "../command.ts";
 
 const only = (name: string, verb: Verb): Noun => ({ name, about: "", verbs: [verb] });

@@ -45,7 +45,8 @@ type Formatter = (value: unknown) => string;
 function diffText(old: unknown, now: unknown, show: Formatter, paint: Paint): string {
   const before = old ?? [];
   const after = now ?? [];
-  if ((Array.isArray(old) || Array.isArray(now)) && Array.isArray(before) && Array.isArray(after)) {
+  const hasList = Array.isArray(old) || Array.isArray(now);
+  if (hasList && Array.isArray(before) && Array.isArray(after)) {
     const was = before.map(show);
     const is = after.map(show);
     const removedValues = without(was, is).map((each) => paint.bad(`-${each}`));
@@ -66,11 +67,9 @@ function fieldsOf(object: object): readonly string[] {
   return Object.entries(object).flatMap(([key, value]: [string, unknown]) => {
     if (Array.isArray(value)) return value.map((each) => `${flagWord(key)}=${formatPlain(each)}`);
     if (typeof value === "object" && value !== null) return fieldsOf(value);
-    return value === true
-      ? flagWord(key)
-      : value === false || value === ""
-        ? []
-        : `${flagWord(key)}=${formatPlain(value)}`;
+    if (value === true) return flagWord(key);
+    if (value === false || value === "") return [];
+    return `${flagWord(key)}=${formatPlain(value)}`;
   });
 }
 

@@ -1,5 +1,11 @@
 // Selects the files that a deploy uploads for one bind-mounted path: those of this checkout, and the untracked files
 // that earlier deploys have uploaded. It also lists what is left out, for the deploy's warnings.
+//
+// A *name* is a path within the mount, and "" is the mount itself. An untracked file's *sender* is the checkout or the
+// CI job that uploaded it. For example, CI has sent the untracked `dist/app.js`, and a laptop without it deploys:
+//
+// 1. The constructor reads the files that Git tracks.
+// 2. `#merge` finds that they lack `dist/app.js`. `sortMissing` keeps that file, because this checkout never sent it.
 
 import { lstatSync } from "node:fs";
 import { basename, dirname, join, relative } from "node:path";
@@ -176,8 +182,8 @@ export class Selection implements Checkout {
     keys: ReadonlySet<string>,
   ): Promise<Selected> {
     const entries = this.#withSentModes(previous, shared, keys);
-    const isUntracked = (name: string) =>
-      this.git || !this.#options.isReadOnly ? !this.#tracked.has(name) : previous?.senders?.has(name);
+    const isCopyWithoutGit = !this.git && this.#options.isReadOnly;
+    const isUntracked = (name: string) => (isCopyWithoutGit ? previous?.senders?.has(name) : !this.#tracked.has(name));
     const untracked = leavesOf(entries).filter(isUntracked);
     const sender = this.#options.isCi ? ciJobOf(untracked, previous?.senders) : this.sender;
     const senders = new Map(untracked.map((name) => [name, sender]));
@@ -205,9 +211,7 @@ export class Selection implements Checkout {
       contested: missing.contested.filter((name) => entries.has(name)),
       leftBehind: skipped.flatMap(({ name, hasNew, changed }) => (hasNew || changed.length > 0 ? name : [])),
       outdated: this.#outdated(skipped, deleted, senders),
-      opened: [...shared].filter(
-        (name) => (entries.get(name)?.mode ?? 0) & ~(previous?.entries.get(name)?.mode ?? 0) & 0o002,
-      ),
+      opened: [...shared].filter((name) => isWorldWritable(entries, name) && !isWorldWritable(previous?.entries, name)),
     };
   }
 
@@ -326,7 +330,8 @@ export class Selection implements Checkout {
   #isDeleted(name: string, sender: string | undefined): boolean {
     const { hidden, dataInside } = this.#options;
     if (this.sendsUntracked(name) || [...hidden, ...dataInside].some((each) => isWithin(name, each))) return false;
-    const wasHere = sender === undefined ? this.git === undefined : sender === this.sender && sender !== ciSender;
+    const isThisCheckout = sender === this.sender && sender !== ciSender;
+    const wasHere = sender === undefined ? this.git === undefined : isThisCheckout;
     return wasHere && !this.#has(name);
   }
 
@@ -393,11 +398,14 @@ interface Compared {
 function skippedApartFrom(root: string, skipped: string, apart: readonly string[]): readonly string[] {
   const name = skipped.replace(/\/$/, "");
   if (apart.some((each) => isWithin(name, each))) return [];
-  const leadsApart = (each: string) => apart.some((other) => each === "" || (other !== each && isWithin(other, each)));
+  const isAbove = (parent: string, child: string) => parent === "" || (child !== parent && isWithin(child, parent));
+  const leadsApart = (each: string) => apart.some((other) => isAbove(each, other));
   if (!leadsApart(name) || !tryStat(join(root, name))?.isDirectory()) return [skipped];
   const inside = readEntries(join(root, name), (each) => leadsApart(childOf(name, each))).skipped;
   return inside.map((each) => childOf(name, each)).filter((each) => !apart.some((other) => isWithin(each, other)));
 }
 
+const isWorldWritable = (entries: Entries | undefined, name: string): boolean =>
+  ((entries?.get(name)?.mode ?? 0) & 0o002) !== 0;
 const withDirectories = (names: readonly string[]): readonly string[] => [...directoriesAbove(names), ...names];
 const childOf = (parent: string, name: string): string => [parent, name].filter(Boolean).join("/");

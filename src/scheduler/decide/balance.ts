@@ -1,5 +1,11 @@
 // Finds the next step of a rebalance. Each step takes a task from the worst node to the best node, so few steps are needed.
 // Each step also makes the swarm strictly better, in the order of a node's cost, so the steps come to an end. Pure.
+//
+// For example, `web` has three tasks on h1, and h2 has just joined:
+//
+// 1. `#source` takes one task off h1. Putting it back would cost 2, the number of the service's other tasks there.
+// 2. `#bestStep` finds h2 with the cost 0, so the step has the cause `spread`, and `apply` records it.
+// 3. The next task would cost 1 on either node. That is no gain, so the search ends.
 
 import { attributeReader, nodeTopology, zoneOf } from "../../model/index.ts";
 import { passesAll } from "./filters.ts";
@@ -34,7 +40,16 @@ export interface RebalanceStep {
 /** A search that yields between its steps. */
 type Search = Generator<void, RebalanceStep | undefined>;
 
-/** Broken rules, tasks in each level of the preferences, unmet wishes, no task near the data, tasks of the service, all tasks. */
+/**
+ * How bad a node is for one more task. Lower is better, and the first entry that differs decides:
+ *
+ * 1. whether the task breaks an affinity rule there
+ * 2. the service's tasks in the node's branch, with one entry for each placement preference
+ * 3. the unmet wishes of its affinity
+ * 4. whether the service would still have no task in a zone with its data
+ * 5. the service's tasks on the node
+ * 6. all tasks on the node
+ */
 type Cost = readonly number[];
 
 export class Balance {
@@ -67,7 +82,9 @@ export class Balance {
     const tried = new Set<string>();
     for (const source of sources) {
       // If the worst node of a class has no better node, the other nodes of the class have none.
-      if (tried.size === tried.add(costs.classOf(source.info)).size) continue;
+      const nodeClass = costs.classOf(source.info);
+      if (tried.has(nodeClass)) continue;
+      tried.add(nodeClass);
       const step = this.#bestStep(subject, source, targets, costs);
       if (step !== undefined && step.cause !== "load") return step;
       yield;
@@ -120,8 +137,10 @@ export class Balance {
       const broken = affinity?.brokenRule(info.node);
       const isFollowed = (affinity?.waitingFollowers(info.node) ?? 0) > 0;
       // Services that require each other in a circle could follow each other forever.
-      const mustLeave = broken !== undefined && !(isFollowed && broken.cycle.length > 0);
-      if (!mustLeave && (isFollowed || isPacked)) return undefined;
+      const isInCircle = isFollowed && broken !== undefined && broken.cycle.length > 0;
+      const mustLeave = broken !== undefined && !isInCircle;
+      const prefersToStay = isFollowed || isPacked;
+      if (prefersToStay && !mustLeave) return undefined;
       return { info, occupant, cost: costs.of(info, broken !== undefined) };
     });
   }
@@ -132,10 +151,13 @@ export class Balance {
     return this.#without(from, [occupant, ...this.#followers(subject, occupant.taskId)], costs, () => {
       let best = { info: from, cost: source.cost };
       for (const info of targets) {
-        if (info === from || penalties.has(info) || !subject.isTarget(info) || !passesAll(info, subject.group))
-          continue;
+        if (info === from || penalties.has(info)) continue;
+        if (!subject.isTarget(info) || !passesAll(info, subject.group)) continue;
         const cost = costs.of(info, false);
-        if ((compare(cost, best.cost) || (best.info === from ? 1 : byId(info, best.info))) < 0) best = { info, cost };
+        const byCost = compare(cost, best.cost);
+        // A tie with the task's own node is no reason to move.
+        const winsTie = byCost === 0 && best.info !== from && byId(info, best.info) < 0;
+        if (byCost < 0 || winsTie) best = { info, cost };
       }
       if (best.info === from) return undefined;
       return { subject, taskId: occupant.taskId, from, to: best.info, cause: causeOf(source.cost, best.cost) };
@@ -222,11 +244,14 @@ class Costs {
   }
 }
 
+/** The first entry of the cost that the step improves. */
 function causeOf(before: Cost, after: Cost): StepCause {
   const at = before.findIndex((value, each) => value !== after[each]);
-  if (at === before.length - 1) return "load";
-  if (at === before.length - 3) return "zone";
-  return at === 0 || at === before.length - 4 ? "affinity" : "spread";
+  // The number of placement preferences varies, so the later entries are counted from the end.
+  const entry = { brokenRule: 0, wishes: before.length - 4, zone: before.length - 3, allTasks: before.length - 1 };
+  if (at === entry.allTasks) return "load";
+  if (at === entry.zone) return "zone";
+  return at === entry.brokenRule || at === entry.wishes ? "affinity" : "spread";
 }
 
 function compare(a: Cost, b: Cost): number {

@@ -2,6 +2,12 @@
 // program that listens there, so a port gets its rule only once Skep holds its sockets.
 //
 // The IPv4 socket only reserves the port. The socket on [::] relays IPv6 clients, which the kernel cannot balance.
+//
+// For example, a service publishes port 53, and a resolver already listens on 127.0.0.53:
+//
+// 1. `#open` cannot bind 0.0.0.0, so the port is `in-use`, and the node reports a warning.
+// 2. `freeRules` tries the host's other addresses. Each free one gets a NAT rule of its own.
+// 3. The resolver stops. Once the port has been free for 5 s, it is `open`, and gets its rule for all addresses.
 
 import { type Clock, messageOf, sleep, Wake } from "../../base/index.ts";
 import type { WarningCause } from "../../gen/skep/v1/objects.ts";
@@ -128,9 +134,11 @@ export class PortListeners {
     if (!this.#modules.portSockets) return wanted;
     const rulesOf = (rule: string): readonly string[] => {
       const state = this.#ports.get(rule)?.state;
-      if (this.#unchecked.has(rule) || (state && !("warning" in state))) return [rule];
-      if (inKernel?.has(rule) && (state?.kind !== "in-use" || this.#modules.isEngineShared())) return [rule];
-      return state?.kind === "in-use" ? state.rules : [];
+      const hasNoConflict = state !== undefined && !("warning" in state);
+      if (this.#unchecked.has(rule) || hasNoConflict) return [rule];
+      const isInKernel = inKernel?.has(rule) ?? false;
+      if (state?.kind !== "in-use") return isInKernel ? [rule] : [];
+      return isInKernel && this.#modules.isEngineShared() ? [rule] : state.rules;
     };
     return new Set([...wanted].flatMap(rulesOf));
   }
@@ -154,7 +162,7 @@ export class PortListeners {
   }
 
   async #check(sockets: PortSockets): Promise<void> {
-    const { networks, warnings, changed, guardPorts } = this.#modules;
+    const { networks, changed, guardPorts } = this.#modules;
     const isRetry = this.#isRetryDue;
     this.#isQueued = this.#isRetryDue = false;
     if (!this.#isRunning) return;
@@ -165,23 +173,28 @@ export class PortListeners {
     let isChanged = false;
     for (const port of ports) {
       const before = this.#ports.get(port.rule)?.state;
-      if (before && (before.kind === "open" || !isRetry)) continue;
+      const needsTry = before === undefined || (isRetry && before.kind !== "open");
+      if (!needsTry) continue;
       const state = await this.#open(sockets, port, before);
       this.#ports.set(port.rule, { port, state });
       isChanged ||= before !== undefined && !deepEqual(before, state);
     }
     const states = [...this.#ports.values()].map(({ state }) => state);
+    this.#setWarnings(sockets, states, ports.length);
+    if (isChanged) changed();
+    if (states.some(({ kind }) => kind !== "open")) this.#hasRetries.notify();
+  }
+
+  #setWarnings(sockets: PortSockets, states: readonly PortState[], portCount: number): void {
     const failures = states.flatMap((state) => ("warning" in state ? state.warning : []));
-    const surplus = `only the lowest ${portsMax} of ${ports.length} published ports are reachable over IPv6`;
+    const surplus = `only the lowest ${portsMax} of ${portCount} published ports are reachable over IPv6`;
     const causes = new Map(
       states.flatMap((state) => (state.kind === "in-use" ? [[state.warning, state.cause] as const] : [])),
     );
     const addresses = causes.size > 0 ? sockets.addresses().length : 0;
     const unserved = `a port that another program uses is served on at most ${addressesMax} of the host's ${addresses} addresses`;
-    const limits = [...(ports.length > portsMax ? [surplus] : []), ...(addresses > addressesMax ? [unserved] : [])];
-    warnings.set("port", [...limits, ...failures], causes);
-    if (isChanged) changed();
-    if (states.some(({ kind }) => kind !== "open")) this.#hasRetries.notify();
+    const limits = [...(portCount > portsMax ? [surplus] : []), ...(addresses > addressesMax ? [unserved] : [])];
+    this.#modules.warnings.set("port", [...limits, ...failures], causes);
   }
 
   #closeAllBut(ports: readonly Port[]): void {
@@ -211,8 +224,9 @@ export class PortListeners {
         const name = `${port.port}/${port.protocol}`;
         const failure = `published port ${name} on ${address} ${messageOf(error)}`;
         // As with TCP, a program that comes later must not take the clients of a service.
-        const isLate = port.protocol === "sctp" && (before?.kind === "free" || before?.kind === "failed");
-        if (!reason || isLate) return { kind: "failed", warning: failure };
+        const wasFirst = before?.kind === "free" || before?.kind === "failed";
+        const keepsSctpPort = port.protocol === "sctp" && wasFirst;
+        if (!reason || keepsSctpPort) return { kind: "failed", warning: failure };
         // During a migration the program may be Docker, which keeps no clients.
         const warning = isEngineShared() ? failure : portConflictWarning(name, address);
         const cause = isEngineShared() ? {} : { conflictingPort: name };

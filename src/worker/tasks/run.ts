@@ -1,5 +1,13 @@
 // Runs one task on this node: gets the next decision from step.ts, has actions.ts carry it out, and repeats.
-// Features take part through the list in task-steps/.
+// Features take part through the list in task-steps/, whose hooks can change the container, or delay its start or stop.
+//
+// For example, for a new task:
+//
+// 1. `#decide` returns `prepare`, and the actions pull the image and create the container.
+// 2. Later turns start the container and report RUNNING. The decision is then `wait`, and the loop sleeps.
+// 3. The container exits. `onContainerEvent` discards what is known of it and wakes the loop, which inspects it and
+//    reports the task's end.
+// 4. The manager removes the task. Once nothing of it is left, the decision is `forget`, and `run` resolves.
 
 import { backoffMs, messageOf, onAbort, SwarmError } from "../../base/index.ts";
 import type { ContainerSummary } from "../../engine/index.ts";
@@ -74,8 +82,8 @@ export class TaskRun {
   }
 
   /**
-   * Handles a start. The container was started, by this daemon or by somebody else. A task that ended is no longer
-   * driven, but its container must not run.
+   * Handles a start of the container, by this daemon or by somebody else. If the task has ended, its container must be
+   * stopped again.
    */
   started(identity: ContainerIdentity): void {
     const { status, container, wake, isConfirmed } = this.task;
@@ -106,8 +114,9 @@ export class TaskRun {
       return;
     }
     // Lists do not contain the health, and an event about it may have been lost.
-    const isStarting = status.state === TaskState.STARTING || (isIdle && summary?.state === "running");
-    if (container.isContradictedBy(summary) || isStarting) this.#invalidate();
+    const runsWhileIdle = isIdle && summary?.state === "running";
+    const mayHaveNewHealth = status.state === TaskState.STARTING || runsWhileIdle;
+    if (container.isContradictedBy(summary) || mayHaveNewHealth) this.#invalidate();
   }
 
   /** Drives the task. Resolves when it was removed and nothing of it is left; rejects with the signal's reason. */
@@ -151,6 +160,7 @@ export class TaskRun {
 
   #decide(): Step {
     const { assignment, status, container, isConfirmed, isInterrupted, wasUnhealthy, isRemoved } = this.task;
+    const isJob = assignment.desiredState === TaskState.COMPLETE;
     return nextStep({
       desired: assignment.desiredState,
       status,
@@ -158,10 +168,8 @@ export class TaskRun {
       isConfirmed,
       isInterrupted,
       mayRecreate: this.#actions.mayRecreate,
-      runsOnce:
-        assignment.desiredState === TaskState.COMPLETE && assignment.spec?.restart?.condition === RestartCondition.NONE,
-      mustRestart:
-        this.#needsRestart || (isRunning(container.observed) && this.#steps.some((step) => step.mustStop?.())),
+      runsOnce: isJob && assignment.spec?.restart?.condition === RestartCondition.NONE,
+      mustRestart: this.#needsRestart || this.#mustStop,
       wasUnhealthy,
       wasStopped: this.task.wasStopped,
       oomKill: this.task.oomKill,
@@ -171,7 +179,15 @@ export class TaskRun {
     });
   }
 
-  /** Whether a step wants a restart. A container that this process started never counts, so no clock jump loops. */
+  /** Whether a step wants the running container stopped, as for a sidecar whose owner has restarted. */
+  get #mustStop(): boolean {
+    return isRunning(this.task.container.observed) && this.#steps.some((step) => step.mustStop?.());
+  }
+
+  /**
+   * Whether a step wants a restart. A container that this process started never counts, or a jump of the clock could
+   * restart it again and again.
+   */
   get #needsRestart(): boolean {
     const { observed } = this.task.container;
     if (Number.isFinite(this.task.sinceStartMs) || "kind" in observed) return false;

@@ -38,11 +38,9 @@ export async function pull(call: ComposeCall<typeof pullFlags>): Promise<void> {
     const report = (text: string) => (flags.quiet ? undefined : io.stderr.write(`${keyOf(spec)} ${text}\n`));
     const image = taggedImageOf(spec);
     const build = builds.find(({ images }) => images.includes(tagOf(spec)));
-    const isSkipped =
-      pullPolicy?.kind === "never" ||
-      (keepsBuild(spec, pullPolicy, flags.policy) && currentBuildOf(spec, members, known)) ||
-      isStoredImage(image) ||
-      (build && (build.isWanted || flags["ignore-buildable"]));
+    const hasKeptBuild = keepsBuild(spec, pullPolicy, flags.policy) && currentBuildOf(spec, members, known);
+    const isLeftToBuild = build && (build.isWanted || flags["ignore-buildable"]);
+    const isSkipped = pullPolicy?.kind === "never" || hasKeptBuild || isStoredImage(image) || isLeftToBuild;
     const found = isSkipped ? undefined : await sources.lookUp(image);
     if (found && !found.fault) {
       report("Pulled");

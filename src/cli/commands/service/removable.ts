@@ -1,4 +1,7 @@
 // What each `-rm` flag of `service update` can remove, and the texts that name it. removals.ts has the rules.
+//
+// For example, the mount `shop_data:/data` is an entry with the name `/data`. The texts `/data/` and `data:/data` are
+// other spellings of it (`is`). The text `shop_data` only `resembles` it.
 
 import { posix } from "node:path";
 import { parseIpv6 } from "../../../base/index.ts";
@@ -179,10 +182,8 @@ function hostEntries(line: string): readonly Entry[] {
     name: `${host}:${ip}`,
     is(text) {
       const [name = "", address = ip] = text.split(/[:=](.*)/s);
-      return (
-        text === `${ip} ${host}` ||
-        (name.toLowerCase() === host.toLowerCase() && addressKey(address) === addressKey(ip))
-      );
+      const isSameMapping = name.toLowerCase() === host.toLowerCase() && addressKey(address) === addressKey(ip);
+      return isSameMapping || text === `${ip} ${host}`;
     },
     resembles: (text) => addressKey(text) === addressKey(ip),
   }));
@@ -233,11 +234,13 @@ function deviceEntries(spec: ServiceSpec): readonly Entry[] {
         .split(":")
         .map(pathKey);
       const [host, container] = [PathOnHost, PathInContainer].map(pathKey);
-      return second === undefined ? first === host || first === container : first === host && second === container;
+      if (second === undefined) return first === host || first === container;
+      return first === host && second === container;
     };
     return { name: PathInContainer, is };
   });
-  const named = (DeviceRequests ?? []).flatMap(({ Driver, DeviceIDs }) => (Driver === "cdi" && DeviceIDs) || []);
+  const cdiRequests = (DeviceRequests ?? []).filter(({ Driver }) => Driver === "cdi");
+  const named = cdiRequests.flatMap(({ DeviceIDs }) => DeviceIDs ?? []);
   return [...files, ...named.map((name) => ({ name }))];
 }
 
@@ -257,8 +260,11 @@ function portEntry(port: PortConfig, all: readonly PortConfig[]): Entry {
   const keyOf = ({ TargetPort, Protocol }: PortConfig): string => `${TargetPort}/${Protocol || "tcp"}`;
   const isOnHost = ({ PublishMode }: PortConfig): boolean => PublishMode === "host";
   const hasIngress = all.some((other) => keyOf(other) === keyOf(port) && !isOnHost(other));
-  const isSame = (text: string, asked: PortConfig): boolean =>
-    keyOf(asked) === keyOf(port) && (isOnHost(asked) === isOnHost(port) || !(hasIngress || /mode=/i.test(text)));
+  const isSame = (text: string, asked: PortConfig): boolean => {
+    if (keyOf(asked) !== keyOf(port)) return false;
+    const modeMatters = hasIngress || /mode=/i.test(text);
+    return !modeMatters || isOnHost(asked) === isOnHost(port);
+  };
   return {
     name: isOnHost(port) ? `mode=host,target=${port.TargetPort},protocol=${port.Protocol || "tcp"}` : keyOf(port),
     is: (text) => parsePublish(text).some((asked) => isSame(text, asked)),

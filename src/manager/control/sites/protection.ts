@@ -1,5 +1,6 @@
 // Stores the access rules of routes (password, allowlist, single sign-on) in the table `protection`, and warns of their
 // effects. Only the labels in a user's create or update write a row, so no rollback or removal makes a route public.
+// The code calls a password or an allowlist a *guard*. A *wider* route covers others, by its path or a wildcard.
 //
 // For example:
 //
@@ -86,8 +87,11 @@ export function recordRoutes(tx: Transaction, change: LabelChange): void {
 export function putProtection(tx: Transaction, id: string, fields: Partial<Protection>): void {
   const stored = tx.table("protection").get(id);
   const row = { ...(stored ?? Protection.fromPartial({ id })), ...fields };
-  if (!siteGuards.some(({ key }) => row[key]) && !row.signIn && !row.isInMaintenance)
-    return stored && tx.delete("protection", id);
+  const isEmpty = !siteGuards.some(({ key }) => row[key]) && !row.signIn && !row.isInMaintenance;
+  if (isEmpty) {
+    if (stored) tx.delete("protection", id);
+    return;
+  }
   if (stored === undefined && tx.table("protection").size >= rowsMax) {
     const labels = siteGuards.map(({ label, open: text }) => `${label.name}=${text}`).join(" and ");
     throw rpcError(
@@ -114,7 +118,8 @@ function inherit(tx: Transaction, change: LabelChange, guard: SiteGuard): void {
     const isNew = !had.has(routeKey(route));
     // A command may restart or scale a service whose route is already exempt.
     const isAsBefore = before !== undefined && !isNew && guard.valueIn(before) === undefined;
-    if (source === "file" || (source === undefined && !isAsBefore)) refuseExemption(rows, guard, route, after);
+    const isChangingCommand = source === undefined && !isAsBefore;
+    if (source === "file" || isChangingCommand) refuseExemption(rows, guard, route, after);
     const wider = inheritedRows(rows, guard, route);
     if (wider[0] === undefined) continue;
     if (isNew && source !== "history" && wider.every((row) => isOfDeploy(row, guard, change)))
@@ -151,13 +156,14 @@ function keepOpenBelow(tx: Transaction, change: LabelChange, guard: SiteGuard, w
   for (const service of servicesBelow(tx, [wider])) {
     const spec = specOf(tx, service);
     if (service.id === serviceId || guard.valueIn(spec)) continue;
-    const mayFollow =
-      stackOf(spec) !== undefined && stackOf(spec) === stackOf(after) && service.specVersion <= deploySince;
-    const lacksLabel = guard.valueIn(spec) === undefined && !mayFollow && source !== "history";
+    const isOfSameStack = stackOf(spec) !== undefined && stackOf(spec) === stackOf(after);
+    const mayGetLabelLater = isOfSameStack && service.specVersion <= deploySince;
+    const lacksLabel = guard.valueIn(spec) === undefined && !mayGetLabelLater && source !== "history";
     for (const route of routesOf(spec)) {
-      if (routeKey(route) === routeKey(wider) || !reaches(wider, route) || rows.get(routeKey(route))?.[guard.key])
-        continue;
-      if (inheritedRows(rows, guard, route).length > 0) continue;
+      const isBelow = routeKey(route) !== routeKey(wider) && reaches(wider, route);
+      if (!isBelow) continue;
+      const isDecided = rows.get(routeKey(route))?.[guard.key] || inheritedRows(rows, guard, route).length > 0;
+      if (isDecided) continue;
       if (lacksLabel) throw publicRouteError(guard, route, spec, routeKey(wider));
       setGuard(tx, route, spec, guard, opening);
     }
@@ -165,16 +171,13 @@ function keepOpenBelow(tx: Transaction, change: LabelChange, guard: SiteGuard, w
 }
 
 /** `isNewLabel`: the label also opens the stack's removed routes whose requests the service gets. */
-function open(tx: Transaction, { serviceId, after }: LabelChange, guard: SiteGuard, isNewLabel: boolean): void {
+function open(tx: Transaction, change: LabelChange, guard: SiteGuard, isNewLabel: boolean): void {
+  const { after } = change;
   const rows = tx.table("protection");
   const closed = routesOf(after).filter(
     (route) => protects(rows.get(routeKey(route))?.[guard.key]) || inheritedRows(rows, guard, route).length > 0,
   );
-  const sites = isNewLabel ? sitesIn(tx) : undefined;
-  const removed = [...(sites ? rows.all() : [])].filter((row) => {
-    const claim = sites && protects(row[guard.key]) ? claimFor(sites, routeOfKey(row.id)) : undefined;
-    return claim?.service.id === serviceId && routeKey(claim) !== row.id && row.stack === (stackOf(after) ?? "");
-  });
+  const removed = isNewLabel ? removedRoutesOf(tx, change, guard) : [];
   for (const { id } of removed) putProtection(tx, id, { [guard.key]: undefined });
   for (const route of closed) setGuard(tx, route, after, guard, opening);
   const changed = [...closed, ...removed.map(({ id }) => routeOfKey(id))];
@@ -186,6 +189,16 @@ function open(tx: Transaction, { serviceId, after }: LabelChange, guard: SiteGua
     if (inheritedRows(withoutRow(rows, route), guard, route).length === 0)
       putProtection(tx, id, { [guard.key]: undefined });
   }
+}
+
+/** The protected routes that the stack no longer has, and whose requests a wider route of this service now gets. */
+function removedRoutesOf(tx: Transaction, { serviceId, after }: LabelChange, guard: SiteGuard): readonly Protection[] {
+  const sites = sitesIn(tx);
+  return [...tx.table("protection").all()].filter((row) => {
+    if (!protects(row[guard.key]) || row.stack !== (stackOf(after) ?? "")) return false;
+    const claim = claimFor(sites, routeOfKey(row.id));
+    return claim?.service.id === serviceId && routeKey(claim) !== row.id;
+  });
 }
 
 function setGuard(tx: Transaction, route: SiteAddress, spec: ServiceSpec, { key }: SiteGuard, set: RouteGuard): void {
@@ -228,7 +241,8 @@ export function routeWarnings(view: View, service: Service, before: ServiceSpec 
   const had = new Set(routesOf(before).map(routeKey));
   const gained = routesOf(spec).filter((route) => !had.has(routeKey(route)));
   const isAdded = ({ valueIn }: SiteGuard): boolean => !!valueIn(spec) && !(before && valueIn(before));
-  if (spec.sites === undefined || (gained.length === 0 && !siteGuards.some(isAdded))) return [];
+  if (spec.sites === undefined) return [];
+  if (gained.length === 0 && !siteGuards.some(isAdded)) return [];
   const rows = view.table("protection");
   const warnings = siteGuards.flatMap((guard) => {
     if (guard.valueIn(spec) === undefined)
@@ -268,10 +282,11 @@ function warningOf(
   const { noun, label, open } = guard;
   const own = rows.get(key)?.[guard.key];
   const wider = inheritedRows(withoutRow(rows, route), guard, route).find(({ id }) => added?.has(id) ?? true);
-  if (wider === undefined || (own ? !own.isOpen : added)) return [];
-  return own
-    ? `${key} remains public, although ${wider.id} is protected. To protect it too, set ${label.name} on ${service}.`
-    : `${key} inherits the ${noun} of ${wider.id}. To make it public, set ${label.name}=${open} on ${service}.`;
+  if (wider === undefined) return [];
+  if (own?.isOpen)
+    return `${key} remains public, although ${wider.id} is protected. To protect it too, set ${label.name} on ${service}.`;
+  if (own || added) return [];
+  return `${key} inherits the ${noun} of ${wider.id}. To make it public, set ${label.name}=${open} on ${service}.`;
 }
 
 /** A plan also warns of a label that opens a route. */

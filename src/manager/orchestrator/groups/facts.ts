@@ -101,15 +101,16 @@ export class GroupFacts {
     return this.#tasksOn(nodeId, slot).some((task) => heldDirectoryOf(this.#view, task) !== undefined);
   }
 
-  /** Whether two pods of the slot would write to the only copy of a sidecar's data, or need its host port. */
+  /**
+   * Whether two pods of the slot would write to the only copy of a sidecar's data, or need its host port. A pod is a
+   * task together with its sidecars.
+   */
   hasExclusiveSidecar(slot: number): boolean {
-    return podMembersOf(this.#view, this.#service.id).some(
-      ({ service, spec }) =>
-        service.id !== this.#service.id &&
-        !isJob(spec) &&
-        ((singleWriterDataOf(spec) ?? fixedHostPortOf(spec)) !== undefined ||
-          isSingleWriterSlot(this.#view, service, slot)),
-    );
+    return podMembersOf(this.#view, this.#service.id).some(({ service, spec }) => {
+      if (service.id === this.#service.id || isJob(spec)) return false;
+      const hasExclusiveResource = (singleWriterDataOf(spec) ?? fixedHostPortOf(spec)) !== undefined;
+      return hasExclusiveResource || isSingleWriterSlot(this.#view, service, slot);
+    });
   }
 
   /** A task follows only once the new node has proven usable, and never stops for a node that would refuse it. */

@@ -27,6 +27,7 @@ interface Table {
   readonly sets: ReadonlyMap<unknown, unknown>;
 }
 
+/** A client that no rule names by its address. The rules are read once for each family and input device it may use. */
 interface Stranger {
   readonly family: Family;
   /** Undefined: one that no rule names. */
@@ -52,12 +53,14 @@ export function firewalldRulesIn(listing: string): InputRules {
     ipv6: chainsOf(table, { family: "ipv6", device }),
   });
   const plain = on(undefined);
-  const devices = [...plain.ipv4.values()]
-    .flat()
-    .flatMap(({ matches }) =>
-      matches.flatMap((match) => (match.startsWith("iifname") && match.match(/"[^"]+"/g)) || []),
-    );
+  const devices = [...plain.ipv4.values()].flat().flatMap(({ matches }) => matches.flatMap(devicesNamedBy));
   return { owner: "firewalld", ...plain, zones: [...new Set(devices)].map(on) };
+}
+
+/** For `iifname { "eth0", "eth1" }`, these are the two names with their quotes. */
+function devicesNamedBy(match: string): readonly string[] {
+  if (!match.startsWith("iifname")) return [];
+  return match.match(/"[^"]+"/g) ?? [];
 }
 
 function tableIn(listing: string): Table {
@@ -132,8 +135,10 @@ function withMatch(
   };
   const name = `${String(header)} ${String(key)}`;
   const [, ip] = /^(ip6?) [sd]addr$/.exec(name) ?? [];
-  if (/^(icmp|icmpv6|igmp|dccp) /.test(name) || (ip && (ip === "ip") !== (stranger.family === "ipv4")))
-    return undefined;
+  const isOtherProtocol = /^(icmp|icmpv6|igmp|dccp) /.test(name);
+  const ownIp = stranger.family === "ipv4" ? "ip" : "ip6";
+  const isOtherFamily = ip !== undefined && ip !== ownIp;
+  if (isOtherProtocol || isOtherFamily) return undefined;
   if (values.length === 0) return constant(false);
   if (ip || name === "ether saddr")
     return values.every((each) => addressForm.test(each)) ? match(rule, name, values) : unknown;
@@ -170,7 +175,8 @@ function valueText(value: unknown): string {
   const { elem, prefix, range } = fieldsOf(value);
   if (isRecord(elem)) return valueText(elem["val"]);
   if (isRecord(prefix)) return `${String(prefix["addr"])}/${String(prefix["len"])}`;
-  return Array.isArray(range) ? range.join("-") : isRecord(value) ? JSON.stringify(value) : String(value);
+  if (Array.isArray(range)) return range.join("-");
+  return isRecord(value) ? JSON.stringify(value) : String(value);
 }
 
 const fieldsOf = (value: unknown): Json => (isRecord(value) ? value : {});

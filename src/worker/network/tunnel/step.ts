@@ -87,9 +87,11 @@ export function initialState(pairs: SavedPairs): PathsState {
 export function step(before: PathsState, seen: Observations): Step {
   const { nowMs, udpPort, sessions, nodes = [] } = seen;
   const mode = enforcedModeOf(nodes);
-  const enforced = mode && (mode === before.enforced?.mode ? before.enforced : { mode, sinceMs: nowMs });
+  const enforced = mode && enforcementOf(mode, before, nowMs);
   const pausedUntilMs = nextPause(before, seen);
-  const row = ownRowOf(seen) ?? (seen.nodes && before.own);
+  // While a large network arrives in parts, this node's row may be missing from them.
+  const keptRow = seen.nodes && before.own;
+  const row = ownRowOf(seen) ?? keptRow;
   const own = row && { ...row, key: pausedUntilMs === undefined ? seen.publicKey : undefined };
   const isSwitching = enforced !== undefined && nowMs < enforced.sinceMs + handshakeMs;
   const { links, retries } = own ? nextLinks(before, { ...seen, own, isSwitching }) : { links: [], retries: [] };
@@ -131,6 +133,12 @@ export function afterRetries(
   return { ...state, links };
 }
 
+/** Keeps the time at which the mode was first seen. */
+function enforcementOf(mode: string, { enforced }: PathsState, nowMs: number): PathsState["enforced"] {
+  return mode === enforced?.mode ? enforced : { mode, sinceMs: nowMs };
+}
+
+/** When the node tries again to set up a tunnel that the kernel has refused. Undefined: it does not pause. */
 function nextPause({ links, pausedUntilMs, enforced }: PathsState, seen: Observations): number | undefined {
   const isInUse = ({ peer, pair }: Link): boolean => pair.state === "encrypted" || peer.hasEncryptedNetwork;
   if (seen.sessions && seen.isRefused && !links.some(isInUse))
@@ -170,12 +178,14 @@ function nextLinks(before: PathsState, context: Context): { links: readonly Link
     const sharesEncryptedNetwork = peer.hasEncryptedNetwork && own.hasEncryptedNetwork;
     const needsTunnel = sharesEncryptedNetwork || !fixedStateOf(own, peer);
     // WireGuard has one session for each key.
-    if (!needsTunnel || !own.key || !peer.key || keys.has(peer.key)) {
+    const { key } = peer;
+    const canHaveSession = own.key && key && !keys.has(key);
+    if (!needsTunnel || !canHaveSession) {
       links.push(nextLink(peer, saved, undefined, context));
       continue;
     }
-    keys.add(peer.key);
-    const { watch, retry } = nextWatch(peer, saved, watches.get(peer.key) ?? newWatch(nowMs), context);
+    keys.add(key);
+    const { watch, retry } = nextWatch(peer, saved, watches.get(key) ?? newWatch(nowMs), context);
     links.push(nextLink(peer, saved, watch, context));
     if (retry) retries.push(retry);
   }
@@ -194,7 +204,9 @@ function nextWatch(
   const { key = "", isUp } = peer;
   const session = sessions.get(key);
   const read = withSession(before, session, isUp, nowMs);
-  if (!session || nowMs < read.turnAtMs || !isSilent(read, isLost(peer, context), nowMs)) return { watch: read };
+  if (!session) return { watch: read };
+  const isTimeToTurn = nowMs >= read.turnAtMs && isSilent(read, isLost(peer, context), nowMs);
+  if (!isTimeToTurn) return { watch: read };
   const watch = turned(read, nowMs);
   const candidates = endpointsOf(peer, pair, context);
   const endpoint = candidates[watch.turns % candidates.length] ?? session.endpoint;
@@ -227,6 +239,7 @@ function nextLink(peer: Peer, before: SavedPair | undefined, watch: Watch | unde
   };
 }
 
+/** Whether the session has had its time at each of the peer's addresses. */
 function isOverdue(peer: Peer, pair: SavedPair, watch: Watch, context: Context): boolean {
   if (!peer.isUp || !hasHadTime(watch, context.nowMs)) return false;
   return watch.turns - watch.tried.turns >= endpointsOf(peer, pair, context).length;
