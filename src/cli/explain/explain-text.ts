@@ -157,13 +157,17 @@ export function noteLine({ Feature, Kind, Message, At }: ExplainedNote, nowMs: n
 function outputLines({ Task, Node, Healthcheck, Log, Missing }: TaskOutput): readonly string[] {
   const task = `${Task} on ${Node}`;
   const quoted = (lines: readonly string[]): readonly string[] => lines.map((line) => `  | ${line}`.trimEnd());
-  const check = `The last health check of ${task} failed with exit code ${Healthcheck?.ExitCode}`;
   return [
-    ...(Healthcheck === undefined ? [] : [`${check}${Healthcheck.Output.length === 0 ? " and no output." : ":"}`]),
+    ...(Healthcheck === undefined ? [] : [failedCheckLine(task, Healthcheck)]),
     ...quoted(Healthcheck?.Output ?? []),
     ...(Log.length === 0 ? [] : [`The last log lines of ${task}:`, ...quoted(Log)]),
     ...(Missing === undefined ? [] : [`The log of ${task} could not be read: ${Missing}`]),
   ];
+}
+
+function failedCheckLine(task: string, { ExitCode, Output }: NonNullable<TaskOutput["Healthcheck"]>): string {
+  const end = Output.length === 0 ? " and no output." : ":";
+  return `The last health check of ${task} failed with exit code ${ExitCode}${end}`;
 }
 
 /** `web: 1 of 3 tasks running, 2 waiting.` A scheduled job shows its schedule instead, unless a run is in progress. */
@@ -183,13 +187,12 @@ export function headline({
   const waiting = Waits.reduce((sum, { TaskCount }) => sum + TaskCount, 0) + LeftOut.Waits;
   const restarted = Failures.filter(({ Recovered }) => Recovered).length;
   const failing = countFailing(Failures, LeftOut.Failures);
-  const of = Job?.Total === undefined ? `${Job?.Completed} completed` : `${Job.Completed} of ${Job.Total} completed`;
   const run = Job?.Schedule?.LastRun;
   if (Job?.Schedule && run?.State !== "running") return scheduleLine(Job.Schedule);
   const counts =
     Job === undefined
       ? [`${Running} of ${plural(Desired, "task")} running`]
-      : [`run ${run?.Number ?? Job.Iteration + 1} of the ${Mode}`, of, `${Running} running`];
+      : [`run ${run?.Number ?? Job.Iteration + 1} of the ${Mode}`, completedText(Job), `${Running} running`];
   const parts = [
     ...counts,
     ...(waiting === 0 ? [] : [`${waiting} waiting`]),
@@ -202,6 +205,10 @@ export function headline({
   const lacksTasks = Job === undefined && Running < Desired;
   const isHealthy = waiting + failing === 0 && !hasProblem && !hasOpenNote && !lacksTasks;
   return `${Name}: ${parts.join(", ")}.${isHealthy ? " Nothing is waiting." : ""}`;
+}
+
+function completedText({ Completed, Total }: NonNullable<Explanation["Job"]>): string {
+  return Total === undefined ? `${Completed} completed` : `${Completed} of ${Total} completed`;
 }
 
 function scheduleLine({ Name, Schedule, TimeZone, LastRun, NextRunAt }: ScheduledJob): string {
@@ -247,10 +254,9 @@ export function waitLines(wait: ExplainedWait, nowMs: number, paint: Paint): rea
   const { Stage, State, Reason, Since, Until, Node, TaskCount } = wait;
   const where = Stage === "node" && Node !== undefined ? `at ${Node} (${State})` : places[Stage];
   const until = Until === undefined ? "" : `, until ${timeText(Until, nowMs)} at the latest`;
-  return [
-    `${listSome(wait.Tasks, namesMax, TaskCount)} ${TaskCount === 1 ? "has" : "have"} been waiting ${where} since ${timeText(Since, nowMs)}${until}: ${Reason}.`,
-    ...nodeTable(wait, paint),
-  ];
+  const subject = `${listSome(wait.Tasks, namesMax, TaskCount)} ${TaskCount === 1 ? "has" : "have"}`;
+  const line = `${subject} been waiting ${where} since ${timeText(Since, nowMs)}${until}: ${Reason}.`;
+  return [line, ...nodeTable(wait, paint)];
 }
 
 /** `web.1 failed 3 times, last on h2 at TIME: ERROR, exit code 1. It will be restarted at TIME. 2 attempts left.` */

@@ -1,4 +1,10 @@
 // The loop: once in each period of the usage samples, it decides for every autoscaled service and writes the changes.
+//
+// For example, `web` has 2 replicas, which use twice their CPU target:
+//
+// 1. `#observe` turns the tasks' samples into the service's load, and `decide` asks for 4 replicas.
+// 2. That is a step up, so `roomFor` counts the tasks that the nodes can take. If one fits, `decide` returns 3.
+// 3. `write` stores that count in `autoscaledReplicas`, and the orchestrator starts the task.
 
 import { settledWithin } from "../../base/index.ts";
 import type { UsageSample } from "../../docker/index.ts";
@@ -91,18 +97,20 @@ export class Autoscaler extends LeaderLoop<AutoscalerModules> {
   /** Follows a change of a service. A new spec drops the service's history. */
   #track(id: string): void {
     const service = this.modules.store.table("service").get(id);
-    if (
-      service === undefined ||
-      // A sidecar's count comes from its owner.
-      sidecarLabel.of(specOf(this.modules.store, service)) ||
-      !activityOf(service).hasTasks ||
-      (service.autoscaledReplicas === undefined && !this.#policyOf(service))
-    ) {
+    if (service === undefined || !this.#needsDecisions(service)) {
       this.#services.delete(id);
     } else if (this.#services.get(id)?.specVersion !== service.specVersion) {
       this.#services.set(id, { specVersion: service.specVersion });
       this.wakeWithin(usagePeriodMs);
     }
+  }
+
+  #needsDecisions(service: Service): boolean {
+    // A sidecar's count comes from its owner.
+    if (sidecarLabel.of(specOf(this.modules.store, service))) return false;
+    if (!activityOf(service).hasTasks) return false;
+    const hasAutoscaledCount = service.autoscaledReplicas !== undefined;
+    return hasAutoscaledCount || this.#policyOf(service) !== undefined;
   }
 
   #policyOf(service: Service | undefined): Autoscaling | undefined {
@@ -172,9 +180,11 @@ export class Autoscaler extends LeaderLoop<AutoscalerModules> {
     const running = placed.filter(isRunning);
     const starts = startsOf(tracked.starts, running, { wallMs: clock.now(), monotonicMs: nowMs });
     tracked.starts = starts;
-    const isYoung = ({ id, nodeId }: Task): boolean =>
-      policy.warmUpMs > 0 &&
-      (sampledSinceMs(nodeId) ?? nowMs) < (starts.tasks.get(id)?.startedMs ?? nowMs) + policy.warmUpMs;
+    // A young task's sample includes part of its warm-up period.
+    const isYoung = ({ id, nodeId }: Task): boolean => {
+      const warmAtMs = (starts.tasks.get(id)?.startedMs ?? nowMs) + policy.warmUpMs;
+      return policy.warmUpMs > 0 && (sampledSinceMs(nodeId) ?? nowMs) < warmAtMs;
+    };
     const requestRate = policy.requests && proxies ? requestRateOf(proxies, service.id) : undefined;
     return {
       nowMs,
@@ -201,9 +211,8 @@ function requestRateOf(proxies: ProxyFacts, serviceId: string) {
 
 function updateOf(service: Service): Observation["update"] {
   if (!hasUpdate(service)) return "none";
-  return isUpdating(service) || service.updateStatus?.canary || service.updateStatus?.isPausedByUser
-    ? "open"
-    : "failed";
+  const mayContinue = isUpdating(service) || service.updateStatus?.canary || service.updateStatus?.isPausedByUser;
+  return mayContinue ? "open" : "failed";
 }
 
 /** Drops the change if a user or the updater was quicker. */

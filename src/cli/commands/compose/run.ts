@@ -1,4 +1,5 @@
-// `skep compose run`
+// `skep compose run` deploys a service's dependencies, and then has the leader start one task of the service with the
+// user's command. It stays attached to that task, and exits with its code.
 
 import { splitCommand } from "../../../base/index.ts";
 import { parsePorts } from "../../../compose/index.ts";
@@ -21,6 +22,7 @@ export async function run(call: ComposeCall<typeof runFlags>): Promise<number> {
   const [key = "", ...words] = call.args;
   const command = await bodyOf(call, words);
   const entrypoint = flags.entrypoint === undefined ? undefined : splitCommand(flags.entrypoint);
+  // With `--entrypoint ""`, the command itself is the program.
   const replaced = entrypoint?.length === 0 ? { Entrypoint: command.Cmd, Cmd: [] } : { Entrypoint: entrypoint };
   if (flags.publish && flags["service-ports"]) throw new CliError("--service-ports and --publish are incompatible");
   const ports = flags.publish && parsePorts(flags.publish);
@@ -76,25 +78,31 @@ function withFlags(
   const { CapabilityAdd, CapabilityDrop, Labels } = spec.TaskTemplate.ContainerSpec ?? {};
   const { added, dropped } = capabilitiesToCreate(flags["cap-add"] ?? [], flags["cap-drop"] ?? []);
   const labels: Record<string, string> = Object.fromEntries((flags.label ?? []).map((pair) => pair.split(/=(.*)/s, 2)));
-  const withFlags = {
+  const withServiceFlags = {
     ...spec,
     ...(ports && { EndpointSpec: { ...spec.EndpointSpec, Ports: ports } }),
     ...(flags["no-restore-point"] && { Labels: { ...spec.Labels, [restorePointLabel.name]: "off" } }),
   };
-  const Spec = withContainer(withFlags, {
+  const Spec = withContainer(withServiceFlags, {
     Labels: { ...Labels, ...labels },
     CapabilityAdd: [...new Set([...(CapabilityAdd ?? []).filter((name) => !dropped.includes(name)), ...added])],
     CapabilityDrop: [...new Set([...(CapabilityDrop ?? []).filter((name) => !added.includes(name)), ...dropped])],
   });
-  const Lifetime = (flags.detach || flags.name) && !flags.rm ? "kept" : flags.detach ? "command" : undefined;
   const asked = {
     Name: flags.name,
-    Lifetime,
+    Lifetime: lifetimeOf(flags),
     Labels: flags.label && Object.keys(labels),
     Ports: ports ? true : flags["service-ports"],
     Aliases: flags["use-aliases"],
   };
   return { Spec, Container: Object.values(asked).some(Boolean) ? asked : undefined };
+}
+
+/** `kept`: the container stays after its command. `command`: it outlives the CLI, but not its command. */
+function lifetimeOf({ detach, name, rm }: ComposeCall<typeof runFlags>["flags"]): "kept" | "command" | undefined {
+  const canBeFoundLater = detach || name;
+  if (canBeFoundLater && !rm) return "kept";
+  return detach ? "command" : undefined;
 }
 
 /** Resolves with the service as `up` would deploy it, or with undefined after a dry run. */
@@ -103,7 +111,9 @@ async function deployDependencies(key: string, call: ComposeCall<typeof runFlags
   const volumes = [...(flags.volume ?? []), ...(flags.volumes ?? [])];
   // Stdout belongs to the command, which may write a dump there.
   const io = { ...call.io, stdout: flags.quiet ? { ...call.io.stderr, write: () => {} } : call.io.stderr };
-  if (client.address.kind !== "unix" && volumes.some((mount) => /^[./~].*:/.test(mount) && !mount.endsWith(":ro")))
+  const isRemote = client.address.kind !== "unix";
+  const isWritableBind = (mount: string): boolean => /^[./~].*:/.test(mount) && !mount.endsWith(":ro");
+  if (isRemote && volumes.some(isWritableBind))
     io.stderr.write(
       "WARNING: files that the command writes to a bind mount stay on its node, and do not reach this machine\n",
     );

@@ -62,8 +62,9 @@ export function nftRules(listing: string, family: "ip" | "ip6" = "ip"): readonly
   const bases = objects.flatMap(({ chain }) => {
     const table = `${chain?.family} ${chain?.table}`;
     const isOfIptables = table === `${family} filter` && /^[A-Z]+$/.test(chain?.name ?? "");
-    const counts =
-      [family, "inet"].includes(chain?.family ?? "") && !/^\S+ (skep|docker-bridges)/.test(table) && !isOfIptables;
+    const isOfFamily = [family, "inet"].includes(chain?.family ?? "");
+    const isManaged = /^\S+ (skep|docker-bridges)/.test(table);
+    const counts = isOfFamily && !isManaged && !isOfIptables;
     return chain?.hook !== undefined && counts ? [[`${table} ${chain.name}`, chain.hook] as const] : [];
   });
   const listed = objects.flatMap(({ rule }): Listed[] => {
@@ -74,13 +75,11 @@ export function nftRules(listing: string, family: "ip" | "ip6" = "ip"): readonly
     const values = (...keys: readonly string[]): string[] =>
       matches.flatMap(({ op, left, right }) => (op !== "!=" && keys.includes(keyOf(left)) ? rangesOf(right) : []));
     const jump = statements.map((each) => each["jump"] ?? each["goto"]).find(isRecord);
-    const has = (verdict: string): boolean => statements.some((each) => verdict in each);
-    const verdict = has("drop") || has("reject") ? "drop" : has("accept") ? "accept" : "";
     return [
       {
         text: `handle ${rule.handle} in the nft chain ${table} ${rule.chain}`,
         chain: `${table} ${rule.chain}`,
-        target: jump === undefined ? verdict : `${table} ${String(jump["target"])}`,
+        target: jump === undefined ? verdictIn(statements) : `${table} ${String(jump["target"])}`,
         isUnconditional: matches.length === 0,
         source: values(`${family} saddr`),
         destination: values(`${family} daddr`),
@@ -91,6 +90,12 @@ export function nftRules(listing: string, family: "ip" | "ip6" = "ip"): readonly
     ];
   });
   return resolve(listed, new Map(bases));
+}
+
+function verdictIn(statements: readonly object[]): string {
+  const has = (verdict: string): boolean => statements.some((each) => verdict in each);
+  if (has("drop") || has("reject")) return "drop";
+  return has("accept") ? "accept" : "";
 }
 
 function keyOf(left: unknown): string {

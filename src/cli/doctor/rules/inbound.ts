@@ -1,5 +1,11 @@
 // Simulates a host's firewall rules for the first packet of an outside client, to find the chains that drop it. On a
 // single host, there is no peer that could probe that. A rule that is not understood is assumed not to drop the packet.
+//
+// Each condition of a rule becomes true, false or undefined (not understood) for the packet. For example, for 443/tcp:
+//
+// 1. `-A INPUT -p tcp --dport 22 -j ACCEPT` has a false condition, so `verdictOf` skips it.
+// 2. `-A INPUT -m mark --mark 1 -j DROP` has an undefined one. Only a sure drop counts, so the walk goes on.
+// 3. The chain ends without a verdict, and its policy decides. With `-P INPUT DROP`, the chain is reported.
 
 import { isRecord, parseOutput } from "../../../base/index.ts";
 import { contains } from "../addresses.ts";
@@ -107,7 +113,7 @@ function optionHolds(flag: string, value: string, packet: Packet): Holds {
   const known = stranger && strangerOptionHolds(flag, value, port, stranger);
   if (known !== undefined) return known;
   const values = value.split(",");
-  if (["-m", "--comment", "-s", "--syn"].includes(flag)) return flag === "-s" ? undefined : true;
+  if (["-m", "--comment", "--syn"].includes(flag)) return true;
   if (flag === "-p") return value === protocol || Number(value) === protocolNumbers[protocol];
   if (flag === "-i") return includes(value.replace(/\+$/, "*"), device);
   if (flag === "--ctstate" || flag === "--state") return values.includes("NEW");
@@ -181,8 +187,10 @@ function nftDrops(listing: string, packet: Packet): readonly string[] {
   const chains = nftChains(objects, packet);
   return objects.flatMap(({ chain }) => {
     const name = `${chain?.family} ${chain?.table} ${chain?.name}`;
+    const isUsersIpv4Chain = /^(ip|inet) (?!skep)/.test(name);
     // The listing of iptables has the chains of iptables-nft.
-    if (chain?.hook !== "input" || !/^(ip|inet) (?!skep)/.test(name) || /^ip \w+ INPUT$/.test(name)) return [];
+    const isOfIptables = /^ip \w+ INPUT$/.test(name);
+    if (chain?.hook !== "input" || !isUsersIpv4Chain || isOfIptables) return [];
     return (verdictOf(chains, name) ?? chain.policy) === "drop" ? `the nft chain ${name}` : [];
   });
 }
@@ -205,14 +213,14 @@ function nftRulesOf(table: string, expr: readonly unknown[], packet: Packet): re
   const has = (name: string): boolean => statements.some((each) => name in each);
   const jump = statements.map((each) => each["jump"] ?? each["goto"]).find(isRecord);
   const verdict = has("reject") ? "drop" : (["accept", "drop", "return"].find(has) ?? "");
-  const conditions = matches.map(({ op, left, right }) =>
-    packet.stranger && !hasHeader(keyOf(left), packet)
-      ? false
-      : negated(matchHolds(keyOf(left), right, packet), op === "!="),
-  );
+  const conditions = matches.map(({ op, left, right }) => {
+    if (packet.stranger && !hasHeader(keyOf(left), packet)) return false;
+    return negated(matchHolds(keyOf(left), right, packet), op === "!=");
+  });
   // A first packet is within every rate limit.
   const limits = statements.map(({ limit }) => limit).filter(isRecord);
   const isWithin = limits.map(({ inv }) => packet.stranger && inv !== true);
+  // The listing does not show what an extension of iptables matches.
   const opaque = has("xt") ? [undefined] : [];
   // In Skep's copy of the input rules, a rule that updates a set is a rate limit.
   if (has("set") && table === "inet skep_input") return [];

@@ -4,6 +4,9 @@
 //
 // A warning needs certainty on both sides. A port is *closed* if no reading of the rules that are not understood lets
 // the packet in. It is *open* if the packet gets in without them. Any other port is only named as not checked.
+//
+// A *stranger* is a client on the internet that no rule names. For example, iptables accepts 5432/tcp only from an
+// office, and ip6tables has no rules. The port is closed over IPv4 and open over IPv6, so it gets a warning.
 import { proxyPorts } from "../../../model/index.ts";
 import { addressFacing, routeTo } from "../addresses.ts";
 import { type CheckResult, someOf, warning } from "../diagnostic.ts";
@@ -68,8 +71,8 @@ export function accessTo(host: Host, port: string, family: Family, objects: read
   const results = [
     ...listings.map((listing) => accessThrough(iptablesChains(listing, routed), base, iptablesPolicy(listing, base))),
     ...objects.flatMap(({ chain }) => {
-      if (!chain || ![family, "inet"].includes(chain.family) || ![hook, "prerouting"].includes(chain.hook ?? ""))
-        return [];
+      if (!chain || ![family, "inet"].includes(chain.family)) return [];
+      if (chain.hook !== hook && chain.hook !== "prerouting") return [];
       const name = `${chain.family} ${chain.table} ${chain.name}`;
       // The listings of iptables have the filter table of iptables-nft.
       if (/^skep(?!_input)/.test(chain.table) || name === `${family} filter ${base}`) return [];
@@ -118,12 +121,14 @@ function endsOf(chains: Chains, chain: string, hasDoubts: boolean, depth = 0): R
   const ends = new Set<string>();
   for (const { conditions, target, isGoto } of depth > depthMax ? [] : (chains.get(chain) ?? [])) {
     const isSure = !conditions.includes(undefined);
-    if (conditions.includes(false) || !(isSure || hasDoubts)) continue;
+    const isFollowed = isSure || hasDoubts;
+    if (conditions.includes(false) || !isFollowed) continue;
     const isVerdict = ["accept", "drop", "return"].includes(target);
     const own = isVerdict ? new Set([target]) : endsOf(chains, target, hasDoubts, depth + 1);
-    const goesOn = !isVerdict && !isGoto && own.has("return");
-    for (const end of own) if (!(goesOn && end === "return")) ends.add(end);
-    if (isSure && !goesOn) return ends;
+    // After a jump, a `return` leads to this chain's next rule, and is no end.
+    const comesBack = !isVerdict && !isGoto && own.has("return");
+    for (const end of own) if (end !== "return" || !comesBack) ends.add(end);
+    if (isSure && !comesBack) return ends;
   }
   return ends.add("return");
 }

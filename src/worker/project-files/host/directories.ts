@@ -149,8 +149,9 @@ export class HostSyncedDirectories implements SyncedDirectories {
   /** False: the path needs a merge. */
   async #syncFirst(request: SyncRequest): Promise<boolean> {
     const { path, source, user, onlyIf } = request;
-    if (onlyIf === "filled" || (await onThread("describe", path, false)) || (await this.#records.read(path)))
-      return false;
+    if (onlyIf === "filled") return false;
+    const isNewPath = !(await onThread("describe", path, false)) && !(await this.#records.read(path));
+    if (!isNewPath) return false;
     if (await this.#isFromOtherMount(path)) return false;
     const files = await readSource(source);
     if (files.entries.get(sentRootName)?.content !== directoryContent) return false;
@@ -167,7 +168,10 @@ export class HostSyncedDirectories implements SyncedDirectories {
     const record = await this.#records.read(path);
     const birth = await birthOf(path);
     // Emptying a directory resets it, unless the last version had no files.
-    const isKnown = record?.birth === birth && (!isEmpty || (birth !== "" && record.base.length === 1));
+    const exists = birth !== "";
+    const hadNoFiles = record?.base.length === 1;
+    const wasEmptied = isEmpty && !(exists && hadNoFiles);
+    const isKnown = record?.birth === birth && !wasEmptied;
     if (onlyIf === "filled" && isEmpty && !isKnown) return [];
     const carried = isKnown || isEmpty ? undefined : await this.#carried.of(path);
     const previous = carried?.owner ?? record?.owner;
@@ -179,9 +183,9 @@ export class HostSyncedDirectories implements SyncedDirectories {
     const isCurrent = isKnown && record.source === source && deepEqual(record.owner, owner);
     const state = carried ?? (isKnown ? "known" : "empty");
     const conflicts = isCurrent ? [] : await this.#update(request, record, state, owner);
-    if (!isCurrent)
-      await settleNestedOwners(this.#records, path, owner, isShared || !isSameOwner(previous ?? owner, owner));
-    if (birth === "" && !hasOlderTasks)
+    const hasNewOwner = isShared || !isSameOwner(previous ?? owner, owner);
+    if (!isCurrent) await settleNestedOwners(this.#records, path, owner, hasNewOwner);
+    if (!exists && !hasOlderTasks)
       // @log A task edited a mounted file while an update replaced it. Merge `file` into `path`, and delete it.
       for (const file of await releaseInodes(path))
         this.#log.warn("edits to a replaced project file kept", { path, file });
