@@ -2,8 +2,9 @@
 
 import { SwarmError } from "../../base/index.ts";
 import type { StackExport } from "../../docker/index.ts";
+import type { ServiceSpec } from "../../gen/skep/v1/specs.ts";
 import { exportedSourcesOf, Stack, sourceUsesOf } from "../../manager/control/index.ts";
-import { type ArchiveEvent, type ArchiveResult, deepEqual, isBindDirectory } from "../../model/index.ts";
+import { type ArchiveEvent, type ArchiveResult, allMountsOf, deepEqual, isBindDirectory } from "../../model/index.ts";
 import type { DeployerRule } from "../access/deployer-rules.ts";
 import { archiveAnswer, encodeArchiveResult } from "../archive-answer.ts";
 import type { LeaderCall } from "../call.ts";
@@ -13,6 +14,7 @@ import { type ApiResponse, bytesOf } from "../http.ts";
 import { type Route, streamAtLeader } from "../route.ts";
 import { leaderPart } from "../to-leader.ts";
 import { requireNodeVolumes } from "../volumes/nodes.ts";
+import { learnRecentWrites } from "../volumes/validation.ts";
 
 const pieceBytes = 256 * 1024;
 
@@ -42,6 +44,8 @@ export const exportRoutes: readonly Route[] = [
 
 async function exportStack(call: LeaderCall, withSecrets: boolean): Promise<ApiResponse> {
   const { view } = call.control;
+  // An anonymous volume counts as data only once its node has reported a write.
+  await learnRecentWrites(call, specsOf(call));
   const stack = new Stack(view, decodeName("stack", call.id));
   if (stack.services.size === 0)
     throw new SwarmError(
@@ -50,16 +54,17 @@ async function exportStack(call: LeaderCall, withSecrets: boolean): Promise<ApiR
     );
   const described = encodeExport(stack, call.rights, withSecrets);
   // A migration between the description and the copy would pair the old code with the new data.
-  const confirm = (): void => {
+  const requireUnchanged = (): void => {
     const isLocked = view.table("stackLock").get(stack.name) !== undefined;
-    if (isLocked || !deepEqual(codeOf(new Stack(view, stack.name)), code))
+    if (isLocked || !deepEqual(codeOf(specsOf(call)), code))
       throw new SwarmError(
         "FailedPrecondition",
         `stack ${stack.name} is being deployed or changed: export it afterwards`,
       );
   };
-  const code = codeOf(stack);
-  confirm();
+  const code = codeOf(specsOf(call));
+  requireUnchanged();
+  const confirm = () => learnRecentWrites(call, specsOf(call)).then(requireUnchanged);
   const names = [...sourceUsesOf(view, stack.services.values()).keys()];
   const sources = exportedSourcesOf(
     stack,
@@ -100,8 +105,8 @@ async function* allEvents(described: StackExport, fromNodes: AsyncIterable<Event
 }
 
 /** Leaves out the number of replicas, which an autoscaler may change at any time. */
-function codeOf(stack: Stack) {
-  return [...stack.services.values()].map((service) => stack.specOf(service).task);
+function codeOf(specs: readonly ServiceSpec[]) {
+  return specs.map((spec) => [spec.task, allMountsOf(spec)]);
 }
 
 function specsOf({ control, id }: LeaderCall) {

@@ -60,7 +60,7 @@ export interface ExportRequest {
   /** No task of the stack runs, so the data can be read without a copy. */
   readonly isStopped: boolean;
   /** Called once the data is copied. It throws if the data no longer belongs to the rest of the export. */
-  readonly confirm: () => void;
+  readonly confirm: () => Promise<void>;
 }
 
 export interface ArchiveProgress extends CopyProgress {

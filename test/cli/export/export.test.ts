@@ -7,6 +7,7 @@ import { describe, expect, test } from "vitest";
 import { type Entry, packEntries } from "../../../src/cli/export/tar.ts";
 import { contentOf } from "../../simulator/cluster/data/files.ts";
 import { blocksOf } from "../../support/manual.ts";
+import { startBlog } from "../volumes/blog.ts";
 import { type Swarm, startSwarm } from "./swarm.ts";
 
 const on = (node: string) => `deploy: { placement: { constraints: [node.hostname==${node}] } }`;
@@ -120,6 +121,20 @@ volumes: { data: , media: { external: true, name: blog_media }, kept: { external
       "/var/lib is not in the archive, because it is a path of the host",
     ]);
     expect(entries.has("data")).toBe(false);
+  });
+
+  test("holds an anonymous volume whose first write has just happened, and names those of replicas", async () => {
+    const blog = await startBlog();
+    await blog.deploy();
+    await blog.cluster.advance(120_000);
+    await blog.write("upload", { waitMs: 0 });
+    expect(blog.rows()).toEqual([]);
+    expect((await blog.skep("stack export -q blog")).out).toMatch(/"Target": "blog_app\.www\./);
+    const replicated = await startBlog();
+    await replicated.deploy({ replicas: 2 });
+    await replicated.write("upload");
+    const { out } = await replicated.skep("stack export -q blog");
+    expect(out).toContain("WARNING: blog_app:/www is not in the archive, because it is an anonymous volume");
   });
 
   test("needs the role deployer for the stack and the grants of its services, and is audited", async () => {

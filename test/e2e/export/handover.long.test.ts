@@ -79,7 +79,7 @@ volumes: { media: }
 `.replace("busybox", asRoot(busybox).name);
 
 const oddFiles = `cd /uploads; mkdir -m 750 odd; cd odd; echo x > 'a b'; chmod 604 'a b'; ln 'a b' hard; ln -s /etc/passwd soft
-truncate -s 1G sparse; echo long > ${"é".repeat(120)}; echo session > /sessions/one`;
+truncate -s 1G sparse; echo long > ${"é".repeat(120)}`;
 const state = `cd /uploads; stat -c '%N %u:%g %a %h' . odd odd/* /sessions/one /notes/first /run/secrets/password
 du -k odd/sparse; cat /run/secrets/password /motd /app.conf /sessions/one /notes/first /www/ü*; wget -qO- 127.0.0.1:8080; id -u; printf %s "$GREETING $BRACES"`;
 const counts = `psql -Atc 'select count(*), count(distinct id), max(id) from orders'; ls /uploads/*.jpg | wc -l`;
@@ -130,8 +130,6 @@ onRealHosts(
       await shop.skep("stack deploy -c blog.yaml --resolve-image never blog".split(" "));
       await shop.with({ GREETING: greeting }).skep("compose up --wait".split(" "));
       await inWeb(h1, oddFiles);
-      before = await inWeb(h1, state);
-      expect(before).toContain(`${greeting} {{ x }}`);
     }, timeout);
 
     afterAll(() => hosts?.end());
@@ -141,6 +139,9 @@ onRealHosts(
       const orders = async () => Number.parseInt(await inWeb(h1, counts), 10);
       await until("there are orders", async () => (await orders()) > 20);
       ordersBefore = await orders();
+      // The node has not yet reported this first write to the anonymous volume.
+      before = await inWeb(h1, `echo session > /sessions/one; ${state}`);
+      expect(before).toContain(`${greeting} {{ x }}`);
       expect(await follow(shop, exportStep)).toContain("blog_media is not in the archive, because it is shared");
       const after = await orders();
       await until("the orders go on", async () => (await orders()) > after);

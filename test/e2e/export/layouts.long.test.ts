@@ -64,7 +64,12 @@ onRealHosts(...needs(["btrfs", "docker-compose-2", "rsync"], "an export", { time
 
   test.each(["server", "laptop"])("holds the files of a project that was deployed from its %s", async (stack) => {
     const client = stack === "server" ? from : laptop;
-    await sh(client, from, `/srv/${stack}`, `${checkout}\nskep compose up --wait`);
+    await sh(
+      client,
+      from,
+      `/srv/${stack}`,
+      `${checkout}\nskep compose up --wait ${client === laptop ? "--send-untracked ." : ""}`,
+    );
     await inApp(from, stack, writes);
     const before = await inApp(from, stack, state);
     const warnings = await sh(laptop, from, "/srv", `skep stack export -q -o ${archiveOf(stack)} ${stack} 2>&1`);

@@ -15,6 +15,7 @@ import {
   isCopyLost,
   isDataSource,
   isDirectoryPath,
+  isJob,
   isUserHome,
   isWithin,
   type NodeCopies,
@@ -25,7 +26,14 @@ import {
   stackOf,
   withPlainSlashes,
 } from "../../../model/index.ts";
-import { isExternalVolume, isProjectPath, projectOf, specOf, type View } from "../../../store/index.ts";
+import {
+  anonymousVolumesOf,
+  isExternalVolume,
+  isProjectPath,
+  projectOf,
+  specOf,
+  type View,
+} from "../../../store/index.ts";
 import type { Stack } from "../releases/stack.ts";
 
 export interface ExportedSource {
@@ -80,7 +88,14 @@ export function exportedSourcesOf(stack: Stack, answers: readonly NodeCopies[]):
     const isCovered = source.content === "files" || parents.some(({ content }) => content === "data");
     placed.push(parents[0] ? { ...source, parent: parents[0].id, ...(isCovered && { content: "inside" }) } : source);
   }
-  return placed;
+  return [...placed, ...[...stack.services.values()].flatMap((service) => unretainedVolumesOf(view, service))];
+}
+
+/** Such a volume has no name, so it goes by its service and its path. A job's ends with its task. */
+function unretainedVolumesOf(view: View, service: Service): readonly ExportedSource[] {
+  const paths = isJob(specOf(view, service)) ? [] : anonymousVolumesOf(view, service).others;
+  const reason = "it is an anonymous volume that ends with its task";
+  return paths.map((path) => ({ id: `${service.name}:${path}`, content: "omitted", reason }));
 }
 
 function omissionOf(stack: Stack, id: string, uses: readonly Use[]): string | undefined {

@@ -49,7 +49,7 @@ export class Export {
       if (!isStopped)
         throw new SwarmError("ResourceExhausted", `${messageOf(error)}\nThe export of a stopped stack needs no space.`);
       for (const source of data) await this.#pack(source, { isFinal: true });
-      confirm();
+      await confirm();
       return { warnings: [] };
     }
     const { progress } = this.#reporter;
@@ -59,7 +59,7 @@ export class Export {
       random: this.#modules.random,
     });
     const { result, whyStopped } = data.length > 0 ? await snapshot.take() : {};
-    confirm();
+    await confirm();
     await this.#sendCopies();
     if (result === undefined) return { warnings: [] };
     if (whyStopped === undefined) return outcomeOf("paused", result);
