@@ -1,4 +1,7 @@
 // Answers without writing anything: why nodes refuse a task, and where tasks that do not exist yet would go. Pure.
+//
+// For example, a plan scales `web` by three tasks, and the nodes have memory for two. `planPlacement` copies the nodes
+// into a `NodeSet`, and places the tasks there as the scheduler would. Two get a node, and the third gets a reason.
 
 import type { Node, Service, Task } from "../gen/skep/v1/objects.ts";
 import type { ServiceSpec } from "../gen/skep/v1/specs.ts";
@@ -79,9 +82,12 @@ export function withGroup(
   if (spec === undefined || isGlobal(spec) || !isGrouped(view, spec)) return request;
   const all = groupMembersOf(view, serviceId);
   const required = requiredMembersOf(view, all, serviceId);
+  // If the group is spread over several nodes, only the members that this service requires count.
   const members = required && nodeIdsOfMembers(view, all).length > 1 ? required : all;
   const node = members === all ? nodeOfGroup(view, serviceId, slot) : groupNodeOf(view, members, slot);
-  const nodeId = view.table("task").get(ownerTaskId ?? "")?.nodeId ?? (node?.data && node.nodeId);
+  const ownerNodeId = view.table("task").get(ownerTaskId ?? "")?.nodeId;
+  const dataNodeId = node?.data && node.nodeId;
+  const nodeId = ownerNodeId ?? dataNodeId;
   const group = nodeId
     ? { name: groupNameOf(members), nodeId, others: [] }
     : groupNeedsOf(view, members, { serviceId, slot }, census);
@@ -201,25 +207,17 @@ function placeRun(view: View, run: readonly PlannedTask[], nodes: NodeSet, nowMs
   const request = placementRequest(view, first.serviceId, first.spec, first.networkIds, nodes.census);
   const key = revisionId(first.serviceId, first.revision);
   const shared = { ...request, key, filters: activeFilters(request.needs) };
-  const isTied = hasLocalMounts(first.spec) || (isGrouped(view, first.spec) && !isGlobal(first.spec));
-  const isOneByOne = isTied || (first.beside && request.needs.affinity);
-  if (!isOneByOne) return placeIgnoringData(run, shared, nodes, nowMs);
+  const followsGroup = isGrouped(view, first.spec) && !isGlobal(first.spec);
+  const isTiedToNode = hasLocalMounts(first.spec) || followsGroup;
+  const dependsOnOldTask = first.beside && request.needs.affinity;
+  if (!isTiedToNode && !dependsOnOldTask) return placeIgnoringData(run, shared, nodes, nowMs);
   return run.flatMap((task): readonly PlannedPlacement[] => {
     const { taskId, serviceId, slot, spec, beside } = task;
     const group = replacingOn(shared, beside ? [beside] : []);
-    if (slot === undefined || !isTied) return placeIgnoringData([task], group, nodes, nowMs);
+    if (slot === undefined || !isTiedToNode) return placeIgnoringData([task], group, nodes, nowMs);
     const user = dataUserForSpec(view, { serviceId, slot }, spec);
     const decision = decidePlacement(user, { view, nodes, group, locations: nothingFound, nowMs, isPlan: true });
-    if (decision.kind === "wait")
-      return [
-        {
-          taskId,
-          nodeId: undefined,
-          reason: decision.wait.reason,
-          refused: [],
-          ...(decision.wait.cause !== "group" && { data: decision.wait }),
-        },
-      ];
+    if (decision.kind === "wait") return [waiting(taskId, decision.wait)];
     const placed =
       decision.kind === "node"
         ? [{ taskId, nodeId: reserveOnNode(nodes, group, taskId, decision.info).info.id }]
@@ -227,6 +225,10 @@ function placeRun(view: View, run: readonly PlannedTask[], nodes: NodeSet, nowMs
     const leaves = decision.inputs.blocker;
     return placed.map((each) => (each.nodeId !== undefined && leaves ? { ...each, leaves } : each));
   });
+}
+
+function waiting(taskId: string, wait: DataWait): PlannedPlacement {
+  return { taskId, nodeId: undefined, reason: wait.reason, refused: [], ...(wait.cause !== "group" && { data: wait }) };
 }
 
 function placeIgnoringData(

@@ -1,5 +1,7 @@
 // Tells the leader what takes the space of this node's disks. The leader measures the named volumes itself, and whatever
 // cannot be measured here is left out, so it shows as unexplained.
+//
+// A *user* of a disk is one thing that takes its space, such as the logs of `shop_web`, the images or the build cache.
 
 import { type Clock, childController } from "../base/index.ts";
 import type { ContainerSummary, Engine } from "../engine/index.ts";
@@ -44,9 +46,10 @@ async function contentsOf(
   signal: AbortSignal,
 ): Promise<readonly DiskContent[]> {
   const { disks, engine, files } = modules;
-  const { dataRoot = "", imageStoreSocket } =
-    (disks.seesEngine && (await engine.info(signal).catch(() => undefined))) || {};
-  const imageRoot = (imageStoreSocket && (await disks.containerdDirectory?.(imageStoreSocket))) || dataRoot;
+  const info = disks.seesEngine ? await engine.info(signal).catch(() => undefined) : undefined;
+  const { dataRoot = "", imageStoreSocket } = info ?? {};
+  const containerdRoot = imageStoreSocket && (await disks.containerdDirectory?.(imageStoreSocket));
+  const imageRoot = containerdRoot || dataRoot;
   const walk: Walk = async (kind, place, names) => {
     const {
       bytes = 0,
@@ -119,6 +122,7 @@ async function engineUsers(
     ...containers.map((each) => walk("logs", `${dataRoot}/containers/${each.id}`, namesOf(each))),
     ...anonymous.map(({ mountpoint, containers: [user] }) => walk("anonymous", mountpoint, user ? namesOf(user) : {})),
   ]);
+  // With the containerd store, the engine's figure for images may include the containers' layers and the build cache.
   const others = layers?.values().reduce((sum, bytes) => sum + bytes, buildCache) ?? images;
   return [
     ...containers.map((each) => sized("layers", layers?.get(each.id), namesOf(each))),
@@ -129,10 +133,8 @@ async function engineUsers(
 }
 
 function namesOf(owner: Owner): Pick<DiskUser, "name" | "container"> {
-  return {
-    name: (hasTaskName(owner) && taskFromLabels(owner.labels).serviceName) || owner.name,
-    container: owner.name,
-  };
+  const serviceName = hasTaskName(owner) ? taskFromLabels(owner.labels).serviceName : undefined;
+  return { name: serviceName || owner.name, container: owner.name };
 }
 
 /** Adds up the containers of each service. */

@@ -98,14 +98,16 @@ export class ExecRun {
     this.#isStreamOver = true;
     this.#outputAcked.notify();
     // The engine may still hold a part of the input, and drops it when its connection closes.
-    if (this.#command?.endsWithClient && this.#isInputWhole && !this.#mustKill) await this.#output;
+    const runsOnWithInput = this.#command?.endsWithClient && this.#isInputWhole && !this.#mustKill;
+    if (runsOnWithInput) await this.#output;
     await stop();
   }
 
   get #mustKill(): boolean {
     const { endsWithClient, hasInput, terminal } = this.#command ?? {};
     if (!endsWithClient || this.#hasExited) return false;
-    return this.#isClientGone || (hasInput === true && !terminal && !this.#isInputWhole);
+    const isInputCut = hasInput === true && !terminal && !this.#isInputWhole;
+    return this.#isClientGone || isInputCut;
   }
 
   async #kill(): Promise<void> {
@@ -165,16 +167,27 @@ export class ExecRun {
     this.#output = this.#sendOutput(this.#process).catch((error: unknown) => this.#fail(error));
   }
 
+  /** Besides `exec`, a command can be a `cp`, the attach of a `run`, or a connection of `port-forward`. */
   async #open(command: ExecCommand, signal: AbortSignal): Promise<ExecProcess | undefined> {
-    const { engine, awaitingClient, dialPort } = this.#modules;
+    const { engine, awaitingClient } = this.#modules;
     const { containerId, port, attaches, copy } = command;
-    // A backup or a move pauses or stops the container so that its volumes do not change.
-    const isIdle = copy?.mayHaveExited || awaitingClient?.has(containerId);
-    if (copy?.operation === "write" && !isIdle && (await engine.inspect(containerId, signal))?.state.kind !== "running")
-      throw new SwarmError("FailedPrecondition", "the container is paused or not running");
+    const mayBeStopped = copy?.mayHaveExited || awaitingClient?.has(containerId);
+    if (copy?.operation === "write" && !mayBeStopped) await this.#requireRunning(containerId, signal);
     if (copy) return engine.copy?.(containerId, copy, signal);
     if (attaches) return engine.attach?.(command, () => awaitingClient?.get(containerId)?.(), signal);
-    if (!port) return engine.exec?.(command, signal);
+    if (port) return this.#dial(containerId, port, signal);
+    return engine.exec?.(command, signal);
+  }
+
+  /** A backup or a move pauses or stops the container so that its volumes do not change. */
+  async #requireRunning(containerId: string, signal: AbortSignal): Promise<void> {
+    const container = await this.#modules.engine.inspect(containerId, signal);
+    if (container?.state.kind !== "running")
+      throw new SwarmError("FailedPrecondition", "the container is paused or not running");
+  }
+
+  async #dial(containerId: string, port: number, signal: AbortSignal): Promise<ExecProcess> {
+    const { engine, dialPort } = this.#modules;
     if (!dialPort)
       throw new SwarmError("Unimplemented", "the daemon cannot access the containers of this node's engine");
     const { state, endpoints = [] } = (await engine.inspect(containerId, signal)) ?? {};

@@ -58,7 +58,9 @@ function checkFlags(flags: AddFlags, hosts: number): void {
     throw new CliError(`invalid role ${JSON.stringify(flags.role)}, only worker and manager are supported`);
   parseAvailability(flags.availability);
   for (const name of ["advertise-addr", "data-path-addr"] as const) {
-    if (hosts > 1 && parseIpv4(splitHostPort(flags[name] ?? "", 0)?.host ?? "") !== undefined)
+    const host = splitHostPort(flags[name] ?? "", 0)?.host ?? "";
+    const isAddress = parseIpv4(host) !== undefined;
+    if (isAddress && hosts > 1)
       throw new CliError(
         `--${name}: several hosts cannot share an address; specify an interface, or add one host at a time`,
       );
@@ -123,11 +125,14 @@ async function findFaults(
   };
   if (!hasRoot)
     io.stderr.write("WARNING: The manager's ports were not checked, because that requires root on the manager.\n");
-  // The problems of the swarm do not hold up a new host, which may be their remedy.
-  return (await checkHosts(targets, options, io)).filter(
-    ({ Host, Check, Severity, Since }) =>
-      Severity !== "ok" && Since === undefined && (Host !== own?.name || Check === "ports" || Check === "mtu"),
-  );
+  const blocksJoin = ({ Host, Check, Severity, Since }: Diagnostic): boolean => {
+    // The problems of the swarm do not hold up a new host, which may be their remedy.
+    const isSwarmProblem = Since !== undefined;
+    if (Severity === "ok" || isSwarmProblem) return false;
+    const isOfManager = Host === own?.name;
+    return !isOfManager || Check === "ports" || Check === "mtu";
+  };
+  return (await checkHosts(targets, options, io)).filter(blocksJoin);
 }
 
 async function join(machine: Machine, managerAddress: string, flags: AddFlags, context: CommandContext): Promise<void> {

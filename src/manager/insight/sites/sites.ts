@@ -123,16 +123,16 @@ export class SiteEvaluator {
         URL: routeUrl({ ...part, isPlain: (winner ?? claim).isPlain }),
         ...(winner && { ServiceName: winner.service.name }),
       }));
-    const issuedName = issuedNameOf(this.#view, name);
-    const guards = redirectTo === undefined ? this.protection.guardsOf(service, claim) : {};
+    const isRedirect = redirectTo !== undefined;
+    const guards = isRedirect ? {} : this.protection.guardsOf(service, claim);
     const closure = this.protection.closureOf(service, claim);
     const assessments = [
       conflictOf(site, claim),
       closure && fault("failed", "closed", closure.reason, closure.remedy),
       certificate && certificateAssessment(certificate),
       states?.length === 0 ? noProxyAssessment(this.#absent) : proxyAssessment(states),
-      ...(redirectTo === undefined ? this.#serviceAssessments(service, states ?? []) : [targetAssessment(first)]),
-      redirectTo === undefined ? this.#signInAssessment(claim) : undefined,
+      ...(isRedirect ? [targetAssessment(first)] : this.#serviceAssessments(service, states ?? [])),
+      isRedirect ? undefined : this.#signInAssessment(claim),
       absenceAssessment(this.#absent, Object.keys(guards).length > 0),
     ].filter((each) => each !== undefined);
     const worst = byUrgency.flatMap((state) => assessments.filter(({ State }) => State === state))[0];
@@ -140,7 +140,10 @@ export class SiteEvaluator {
     const excusesReach = worst?.Fault?.Kind === "tasks";
     const isServing = ({ state, reach }: ProxyState): boolean =>
       state === "serving" && (excusesReach || reach === undefined);
-    const recent = redirectTo === undefined ? this.#proxies?.requests.recentOf(service.id) : undefined;
+    const recent = isRedirect ? undefined : this.#proxies?.requests.recentOf(service.id);
+    const withoutFault: Assessment = guards.Guards?.includes("maintenance")
+      ? maintenanceAssessment(name)
+      : { State: "ready" };
     return {
       Name: name,
       Path: path,
@@ -148,25 +151,29 @@ export class SiteEvaluator {
       ServiceID: service.id,
       ServiceName: service.name,
       Port: port,
-      ...(claim.speaksTls && redirectTo === undefined && { TLS: true }),
-      ...(redirectTo === undefined && PathRedirects.length > 0 && { PathRedirects }),
+      ...(claim.speaksTls && !isRedirect && { TLS: true }),
+      ...(!isRedirect && PathRedirects.length > 0 && { PathRedirects }),
       ...(Exceptions.length > 0 && { Exceptions }),
       ...(overlaps.length > exceptionsMax && { ExceptionsLeftOut: overlaps.length - exceptionsMax }),
-      ...(redirectTo !== undefined && { RedirectTo: redirectTo }),
-      ...(worst ?? (guards.Guards?.includes("maintenance") ? maintenanceAssessment(name) : { State: "ready" })),
+      ...(isRedirect && { RedirectTo: redirectTo }),
+      ...(worst ?? withoutFault),
       ...guards,
-      ...(certificate && {
-        Certificate: {
-          Status: certificate.status,
-          ...(certificate.notAfterMs !== undefined && { NotAfter: timeText(certificate.notAfterMs) }),
-          ...(site.secret !== undefined && { Secret: site.secret }),
-          ...(site.secret === undefined && issuedName !== name && { Wildcard: issuedName }),
-        },
-      }),
+      ...(certificate && { Certificate: this.#certificateOf(site, certificate) }),
       Nodes: { Serving: states?.filter(isServing).length ?? 0, Wanted: (states?.length ?? 0) + this.#absent.length },
       ...(recent && {
         Requests: { PerSecond: recent.perSecond, ErrorShare: recent.errors / Math.max(1, recent.requests) },
       }),
+    };
+  }
+
+  #certificateOf({ name, secret }: Site, { status, notAfterMs }: CertificateState) {
+    const issuedName = issuedNameOf(this.#view, name);
+    const isWildcard = secret === undefined && issuedName !== name;
+    return {
+      Status: status,
+      ...(notAfterMs !== undefined && { NotAfter: timeText(notAfterMs) }),
+      ...(secret !== undefined && { Secret: secret }),
+      ...(isWildcard && { Wildcard: issuedName }),
     };
   }
 
@@ -313,9 +320,9 @@ function absenceAssessment(absent: readonly AbsentProxy[], isGuarded: boolean): 
   const unable = absent.filter(({ cause }) => cause === "unable");
   const node = (silent[0] ?? unable[0])?.node;
   if (node === undefined) return undefined;
+  const outdated = isGuarded ? "the site without its latest access rules" : "old routes or none";
   const reasons = [
-    silent.length > 0 &&
-      `${namesOf(silent)} did not confirm the configuration, and may serve ${isGuarded ? "the site without its latest access rules" : "old routes or none"}`,
+    silent.length > 0 && `${namesOf(silent)} did not confirm the configuration, and may serve ${outdated}`,
     unable.length > 0 && `${namesOf(unable)} cannot run the proxy, which needs overlay networks`,
   ];
   const remedy = `'skep node ls' shows what is wrong with ${nodeName(node)}; ${proxyOffRemedy(node)}`;
