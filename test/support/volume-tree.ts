@@ -14,6 +14,9 @@ setfacl -m u:77:r large; setfacl -d -m g:88:rx d/deep
 touch -h -d '2001-02-03 04:05:06.123456789' . absolute d d/file large empty
 `;
 
+/** As a database makes it. restic skips sockets, so `makeTree` has none. */
+export const makeSocket = `${process.execPath} -e 'net.createServer().listen("socket", () => process.exit())'; chmod 777 socket`;
+
 export const printTree = String.raw`
 export LC_ALL=C
 find . -type d -printf '%p %y %m %U %G %T@\n' -o -printf '%p %y %m %U %G %T@ %n %s %l\n' | sort

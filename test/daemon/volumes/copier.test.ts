@@ -7,7 +7,7 @@ import { Quiesce, SendScope, TransferStep } from "../../../src/gen/skep/v1/trans
 import { openPipe } from "../../../src/rpc/services/pipe.ts";
 import { needs } from "../../support/programs.ts";
 import { sh, transferRig } from "../../support/transfers.ts";
-import { makeTree, printTree, treePrograms } from "../../support/volume-tree.ts";
+import { makeSocket, makeTree, printTree, treePrograms } from "../../support/volume-tree.ts";
 
 const move = { moveId: "m1", volume: "data", from: "a", to: "b" };
 const staging = "data.skep-staging-m1";
@@ -28,7 +28,7 @@ async function rig(script = "echo new > file") {
 
 describe.skipIf(process.geteuid?.() !== 0)(...needs(treePrograms, "the copier, as root"), () => {
   test("keeps every attribute, and gives the copy the volume's name only in the final pass", async () => {
-    const { b, source, target, copy, seen } = await rig(makeTree);
+    const { b, source, target, copy, seen } = await rig(`${makeSocket} ${makeTree}`);
     const before = sh(source, printTree);
     await copy(false);
     expect([...b.all.keys()]).toEqual([staging]);

@@ -10,7 +10,7 @@ import { HostRestic } from "../../../src/restic/host/index.ts";
 import { showsEveryWrite } from "../../../src/worker/volumes/file-systems.ts";
 import { needs, programPath } from "../../support/programs.ts";
 import { sh, transferRig } from "../../support/transfers.ts";
-import { makeTree, printTree, treePrograms } from "../../support/volume-tree.ts";
+import { makeSocket, makeTree, printTree, treePrograms } from "../../support/volume-tree.ts";
 
 const below = "/var/tmp";
 const newRestic = () => new HostRestic({ directories: [dirname(programPath("restic"))] });
@@ -84,6 +84,12 @@ describe.skipIf(!canRun)(...title, () => {
     expect(readFileSync(`${spy}.log`, "utf8")).toBe("backup\ntag\n");
     expect(saves.mock.calls.map(([, , { tree }]) => (tree?.diskBytes ?? 0) > 3_000_000)).toEqual([true]);
     await w.expectEqualBackup();
+  });
+
+  test("copies a socket that everybody may use, whether it is old or made between the passes", async () => {
+    const w = await rig(`echo 1 > cold; ${makeSocket}`);
+    await w.makeCopy(`mkdir d; cd d; echo 2 > hot; ${makeSocket}`);
+    expect(sh(w.copy, "stat -c %a socket d/socket")).toBe("777\n777\n");
   });
 
   test("has the changes that kept a file's length and mtime", async () => {

@@ -40,7 +40,8 @@ munge symlinks = no`;
 
 /**
  * The new root covers /sys, because that directory exists also on a full disk, and has no volume below it. tar reads
- * the names in ACLs from /etc, and sets modes through /proc/self/fd.
+ * the names in ACLs from /etc, and sets modes through /proc/self/fd. rsync 3.5 would need that to change the mode of
+ * a socket, but forks. So no umask must keep it from creating the socket with the right mode.
  */
 const confine = `set -e
 root=/sys
@@ -60,6 +61,7 @@ flags=nosymfollow,nodev,nosuid,noexec
 [ -z "$3" ] || mount -n --bind -o $flags "$3" $root${inside.notes}
 if [ "$1" ]; then start=${inside.volume}; else start=${inside.copy}; fi
 shift 3
+[ "$1" != rsync ] || umask 0
 if [ "$1" = tar ]; then
   cp /etc/passwd /etc/group $root/etc 2>/dev/null || :
   mount -n --bind /proc/$$/fd $root/proc/self/fd

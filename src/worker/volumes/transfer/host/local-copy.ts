@@ -70,7 +70,8 @@ export async function copyChanges({ files, others, hasHardLinks }: Changes, pass
     // Setting up a sandbox takes longer than a small copy, and the members of a group compete for the CPU.
     const commands = [...(others > 0 ? [rsyncCommand(structure)] : []), cpCommand(pass), rsyncCommand(attributes)];
     const script = commands.map((words) => words.map((word) => shellQuote(word)).join(" ")).join(" && ");
-    if (await succeeds(["sh", "-c", script], pass)) return;
+    // The jail sets this umask only for a command that starts with rsync.
+    if (await succeeds(["sh", "-c", `umask 0 && ${script}`], pass)) return;
   }
   if (others > 0) await rsync(structure, pass);
   if (files === 0) return;
