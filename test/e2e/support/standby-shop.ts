@@ -1,6 +1,7 @@
 // The Compose project `shop` with a standby: PostgreSQL, and an application that saves an upload for each order.
 
-import { readFileSync } from "node:fs";
+import { globSync, readFileSync } from "node:fs";
+import { readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { SystemStatus } from "../../../src/docker/index.ts";
 import { programPath } from "../../support/programs.ts";
@@ -74,7 +75,9 @@ export class StandbyShop {
 
   /** The acknowledged orders in the logs of a host's containers, each with its time. */
   async acknowledgedOn(host: Host): Promise<readonly { readonly n: number; readonly atMs: number }[]> {
-    const logs = await this.sh(host, `cat ${host.directory}/docker/containers/*/*-json.log 2>/dev/null || :`);
+    // This also works for a host that is off.
+    const paths = globSync(`${host.directory}/docker/containers/*/*-json.log`);
+    const logs = (await Promise.all(paths.map((path) => readFile(path, "utf8").catch(() => "")))).join("");
     const found = [...logs.matchAll(/"log":"order (\d+)\\n".*?"time":"([^"]+)"/g)];
     return found.map(([, n, time = ""]) => ({ n: Number(n), atMs: Date.parse(time) })).sort((a, b) => a.n - b.n);
   }

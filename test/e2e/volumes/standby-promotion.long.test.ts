@@ -63,6 +63,7 @@ async function boot(host: Host): Promise<void> {
 async function expectPromoted(output: string, old: Host, next: Host, acknowledged: readonly Order[]) {
   console.log(output);
   const time = new RegExp(`restored the standby on ${next.name} with the data from (\\S+)`).exec(output)?.[1];
+  expect(output).not.toContain("WARNING");
   await shop.untilServing(next);
   const orders = await shop.checkLive(next);
   const lost = acknowledged.filter(({ n }) => !orders.includes(n));
@@ -186,8 +187,12 @@ onRealHosts(...needs(["btrfs", "rsync", "postgres", "restic", "rclone"], "a stan
     expect((await hosts.host(1).exec(script, { timeoutMs: 460_000 })).stdout).toMatch(/^promote \d\d\n$/);
   });
 
-  test.each(["a bucket", "a file of the state", "nothing"])("replaces the only manager with %s", async (saved) => {
-    const [old, next] = await start(1);
+  const sources = ["a bucket", "a file of the state", "a file from before a move", "nothing"];
+  test.each(sources)("replaces the only manager with %s", async (saved) => {
+    const isMoved = saved === "a file from before a move";
+    await start(isMoved ? 2 : 1);
+    const old = hosts.host(1);
+    const next = hosts.host(2);
     const address = `--advertise-addr ${next.address}`;
     let commands = ["swarm leave --force", `swarm init ${address}`];
     if (saved === "a bucket") {
@@ -196,12 +201,15 @@ onRealHosts(...needs(["btrfs", "rsync", "postgres", "restic", "rclone"], "a stan
       await shop.skep(`backup init ${target}`);
       await shop.skep("backup run -q");
       commands = [`system restore ${target} ${address}`];
-    } else if (saved === "a file of the state") {
+    } else if (saved !== "nothing") {
+      await shop.untilStandby(isMoved ? old : next);
       const file = joinPath(hosts.run.path, "state.backup");
       const key = `--key-file ${joinPath(hosts.run.path, "state.key")}`;
       await shop.skep(`system backup ${key} ${file}`);
       commands = [`system restore ${key} ${address} ${file}`];
     }
+    // The saved state then names the remaining server as the home, where only an old copy is left.
+    if (isMoved) await shop.skep("volume move /srv/shop/uploads h1");
     await addBallast(old, 50);
     const acknowledged = await lose(old, next);
     shop.manager = next;

@@ -2,7 +2,8 @@
 //
 // The nodes' own lists decide, because a restored store may predate a standby, its node, or the whole project:
 //
-// - Of all copies of a volume, the newest snapshot wins. A node that is the volume's home offers none.
+// - Of all copies of a volume, the newest snapshot wins. The volume's home offers one only if it is receiving: an old
+//   store has then missed a change of roles.
 // - A snapshot restores its lost members, and those that the store does not know. It is of no use while the lost home
 //   still has another member, because the tasks would then need two nodes.
 // - A snapshot without any known member counts only on a node that was receiving it, while no node is sending it.
@@ -42,13 +43,15 @@ function candidateOf(
   if (snapshot === undefined) return undefined;
   const ids = memberIdsOf(snapshot);
   const rows = ids.flatMap((id) => view.table("volume").get(id) ?? []);
-  const from = rows.find(({ id }) => lostIds.has(id))?.home ?? "";
-  const atHome = rows.filter(({ home }) => home === from).map(({ id }) => id);
+  const lost = rows.filter(({ id, home }) => lostIds.has(id) && (home !== node.id || state.isReceiving));
+  const from = lost.find(({ home }) => home !== node.id)?.home ?? "";
+  const restored = lost.filter(({ home }) => home === from || home === node.id);
+  const isHomeInUse = from !== "" && rows.some((row) => row.home === from && !lost.includes(row));
   const isSent = offers.some((other) => other.state.id === state.id && !other.state.isReceiving);
   const isOrphan = rows.length === 0 && !isSent && view.table("standby").get(state.id) === undefined;
-  const isHomeLost = from !== "" && from !== node.id && atHome.every((id) => lostIds.has(id));
-  const members = ids.filter((id) => atHome.includes(id) || view.table("volume").get(id) === undefined);
-  if (members.length === 0 || !(isOrphan || isHomeLost)) return undefined;
+  const isNeeded = isOrphan || (restored.length > 0 && !isHomeInUse);
+  const members = ids.filter((id) => restored.some((row) => row.id === id) || !view.table("volume").get(id));
+  if (members.length === 0 || !isNeeded) return undefined;
   return { node, state, standbyId: state.id, from, to: node.id, snapshot, members };
 }
 

@@ -138,8 +138,8 @@ function idOf({ snapshot }: Candidate): string {
 }
 
 /** The members, and the lost directories inside them. */
-function namesOf({ members, from }: Candidate, losses: Losses): readonly string[] {
-  const covered = losses.flatMap(([{ id, home }]) => (home === from && isCovered(id, members) ? id : []));
+function namesOf({ members, from, to }: Candidate, losses: Losses): readonly string[] {
+  const covered = losses.flatMap(([{ id, home }]) => ([from, to].includes(home) && isCovered(id, members) ? id : []));
   return [...new Set([...covered, ...members])];
 }
 
@@ -178,7 +178,7 @@ function planOf(view: View, candidate: Candidate, name: string, shared: readonly
 function warningsOf(view: View, { node, state, snapshot }: Candidate): readonly string[] {
   const warnings: string[] = [];
   const stored = view.table("standby").get(state.id);
-  if (stored && ![stored.nodeId, ...stored.former].includes(node.id))
+  if (stored?.nodeId && ![stored.nodeId, ...stored.former].includes(node.id))
     warnings.push(`${nodeName(node)} reports the newest copy, but the swarm has no record of making it the standby`);
   const held = state.snapshots.findLast((each) => each.heldUntilMs !== undefined && each !== snapshot);
   if (held) {

@@ -10,7 +10,7 @@ import { SwarmError, wallTime } from "../../../base/index.ts";
 import { Standby } from "../../../gen/skep/v1/standby.ts";
 import type { StandbySnapshot } from "../../../gen/skep/v1/transfer.ts";
 import { HomeCopyState, type Volume } from "../../../gen/skep/v1/volume.ts";
-import { copyTransitions, dataName, isBindDirectory, isWithin, namedCopyOn } from "../../../model/index.ts";
+import { copyTransitions, dataName, isBindDirectory, isCopyLost, isWithin, namedCopyOn } from "../../../model/index.ts";
 import { copiesRowOf, raiseGeneration, type Transaction, type View, withNodes } from "../../../store/index.ts";
 
 export interface Promotion {
@@ -40,6 +40,8 @@ export function isCovered(id: string, members: readonly string[]): boolean {
 /** Lists the copies that the node is about to have (PR3). `present`: the members of which it has a copy already. */
 export function expectPromotion(tx: Transaction, promotion: Promotion, present: readonly string[]): void {
   const { to } = promotion;
+  const live = rowsOf(tx, promotion).find((row) => row.home === to && !isCopyLost(row));
+  if (live) throw new SwarmError("Aborted", `${dataName(live.id)} is on its standby's node already`);
   const nodes = tx.table("node");
   for (const row of rowsOf(tx, promotion)) {
     const state = present.includes(row.id) ? "foreign" : "superseded";
@@ -84,9 +86,15 @@ export function recordPromotion(tx: Transaction, promoted: Promoted): void {
   tx.put("standby", { ...withNodes(standby, { home: to, pool, epoch, nodeId }), volumes: members });
 }
 
-/** The rows that get the new home. Throws if another change of a member's home has come first. */
-export function rowsOf(view: View, { from, members }: Promotion): readonly Volume[] {
-  const moved = members.find((id) => (view.table("volume").get(id)?.home ?? from) !== from);
+/**
+ * The rows that get the new data. Throws if another change of a member's home has come first. A restored store may name the
+ * standby as the home.
+ */
+function rowsOf(view: View, { from, to, members }: Promotion): readonly Volume[] {
+  const homes = new Set([from || to, to]);
+  const moved = members.find((id) => !homes.has(view.table("volume").get(id)?.home ?? to));
   if (moved) throw new SwarmError("Aborted", `the home of ${dataName(moved)} has changed`);
-  return [...view.table("volume").by("home", from)].filter(({ id }) => isCovered(id, members));
+  return [...homes]
+    .flatMap((home) => [...view.table("volume").by("home", home)])
+    .filter(({ id }) => isCovered(id, members));
 }
