@@ -38,7 +38,9 @@ const fail = () => assert.fail("crashed");
 const isNoNote = (args: unknown[]): boolean => !String(args[0]).includes("/notes");
 intercept(fs.promises, ["rename", "symlink", "rm", "rmdir", "mkdir"], () => new Promise(() => {}), isNoNote);
 intercept(fs, ["renameSync", "symlinkSync", "unlinkSync"], fail);
-intercept(childProcess, ["spawn"], fail, (args) => /btrfs|mount\.sh|pool\.img|-delete|--archive/.test(String(args[1])));
+intercept(childProcess, ["spawn"], fail, (args) =>
+  /btrfs|mount\.sh|pool\.img|-delete|--archive|promoted/.test(String(args[1])),
+);
 syncBuiltinESMExports();
 
 const path = `${root}/volume/_data`;
@@ -72,6 +74,8 @@ const promote = (pools: HostPools) =>
 interface Operation {
   readonly prepare?: (pools: HostPools) => Promise<unknown>;
   readonly run: (pools: HostPools) => Promise<unknown>;
+  /** Adds what a script had done when the crash ended it. */
+  readonly afterCrash?: () => void;
   readonly check: (pools: HostPools) => unknown;
 }
 
@@ -122,8 +126,16 @@ const operations: Record<string, Operation> = {
   },
 };
 
+operations["promoteHalfway"] = {
+  ...(operations["promote"] ?? assert.fail()),
+  afterCrash() {
+    const isDecided = "grep -q promotion pools/shop/pool.json && cd pools/shop/mnt && [ -e promoted/p ]";
+    sh(`if ${isDecided}; then mkdir retired; mv live retired/p; fi`);
+  },
+};
+
 for (const name of names) {
-  const { prepare, run, check } = operations[name] ?? assert.fail(name);
+  const { prepare, run, afterCrash, check } = operations[name] ?? assert.fail(name);
   for (let left = 0; ; left++) {
     sh(
       "! mountpoint -q pools/shop/mnt || umount pools/shop/mnt; rm -rf pools volume aside notes; mkdir volume; cp -a old volume/_data",
@@ -136,6 +148,7 @@ for (const name of names) {
     const hasCrashed = (await Promise.race([died, running])) === "crashed";
     running.catch(() => undefined);
     first.close();
+    afterCrash?.();
     // Every other crash is one of the whole host.
     if (left % 2 === 0) sh("! mountpoint -q pools/shop/mnt || umount pools/shop/mnt");
     const second = await open();

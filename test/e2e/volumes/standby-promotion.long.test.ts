@@ -183,8 +183,16 @@ onRealHosts(...needs(["btrfs", "rsync", "postgres", "restic", "rclone"], "a stan
     hosts = await startHosts(1);
     const directory = `${hosts.host(1).directory}/crashes`;
     await hosts.host(1).exec(["mkdir", directory]);
-    const script = [process.execPath, resolve("test/e2e/support/pool-crashes.ts"), directory, "promote"];
-    expect((await hosts.host(1).exec(script, { timeoutMs: 460_000 })).stdout).toMatch(/^promote \d\d\n$/);
+    const script = [
+      process.execPath,
+      resolve("test/e2e/support/pool-crashes.ts"),
+      directory,
+      "promote",
+      "promoteHalfway",
+    ];
+    expect((await hosts.host(1).exec(script, { timeoutMs: 460_000 })).stdout).toMatch(
+      /^promote ([6-9]|\d\d)\npromoteHalfway \1\n$/,
+    );
   });
 
   const sources = ["a bucket", "a file of the state", "a file from before a move", "nothing"];
