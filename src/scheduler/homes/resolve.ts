@@ -241,7 +241,9 @@ function resolveAfterRestore(view: View, saved: Volume, evidence: Evidence): Hom
 function withRolesChanged(view: View, row: Volume, homeCopy: VolumeCopy | undefined): Volume {
   if (!homeCopy?.pool?.isReceiving) return row;
   const to = standbyOf(view, row)?.nodeId || "unknown";
-  return copyTransitions.homeChanged(row, view.table("node"), { by: "choice", to });
+  const next = copyTransitions.homeChanged(row, view.table("node"), { by: "choice", to });
+  // The restore has removed the lost manager, whose data is missing like the rest that it had.
+  return view.table("node").get(to) ? next : { ...next, copy: { state: HomeCopyState.MISSING, mark: "" } };
 }
 
 /** A move may have copied the former home's writes since the backup, but a replica or a failover has not. */

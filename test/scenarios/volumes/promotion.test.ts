@@ -3,8 +3,10 @@
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { atMost, SwarmError } from "../../../src/base/index.ts";
 import { runCli } from "../../../src/cli/index.ts";
+import { withoutParts } from "../../../src/cli/problems.ts";
 import { TransferStep } from "../../../src/gen/skep/v1/transfer.ts";
 import { MovePhase } from "../../../src/gen/skep/v1/volume.ts";
+import { publicProblems } from "../../../src/manager/insight/index.ts";
 import { type Order, TransferJobs } from "../../../src/manager/volumes/transfer/index.ts";
 import { copiesOf } from "../../../src/model/index.ts";
 import { commandLineOf, transportOf } from "../../cli/support/cluster.ts";
@@ -138,6 +140,41 @@ describe("the loss of a host", () => {
         .disk?.copiesOf("data")
         .map(({ content }) => content),
     ).toContainEqual(left);
+  });
+
+  test("is one problem, which names the standby and the command", async () => {
+    const w = await started();
+    await w.lose("w1");
+    await w.cluster.advance(120_000);
+    const problems = withoutParts(
+      publicProblems(w.cluster.leading?.control ?? expect.unreachable(), w.cluster.clock.now()),
+    );
+    // The simulated manager has no agent.
+    expect(problems.map(({ Kind, Object: { Name } }) => `${Kind} ${Name}`)).toEqual([
+      "node-not-ready m1",
+      "volume-lost data",
+    ]);
+    expect(JSON.stringify(problems)).toMatch(
+      /from the standby on w2 loses.*'skep backup restore --all' once w1 is powered off/,
+    );
+    expect(JSON.stringify(problems)).not.toContain("volume forget");
+  });
+
+  test("takes the last complete snapshot while a later one is still arriving, also on a drained node", async () => {
+    const w = await started();
+    const pools = w.swarm.poolsOf("w2");
+    await w.cluster.do(w.cluster.user.setAvailability("w2", "DRAIN"));
+    pools.receiveMs = 600_000;
+    Object.assign(w.cluster.host("w2").disk ?? {}, { isIdle: true });
+    await w.cluster.advance(15_000);
+    const complete = pools.copies.at(-1)?.files?.["data"];
+    await w.lose("w1");
+    expect(await w.skep(restoreAll)).toMatchObject({
+      exit: 0,
+      err: expect.not.stringContaining("WARNING"),
+    });
+    await w.runsOn("w2");
+    expect([w.contentOn("w2"), w.stateOn("w2")]).toEqual([complete, "home"]);
   });
 
   test("leaves nothing to report if the project was idle", async () => {

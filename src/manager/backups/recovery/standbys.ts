@@ -2,6 +2,7 @@
 
 import { mapAtMost, messageOf, SwarmError } from "../../../base/index.ts";
 import { encodeVolumeNode, type LostVolume, type RestorePlan } from "../../../docker/index.ts";
+import { NodeAvailability } from "../../../gen/skep/v1/specs.ts";
 import type { Volume } from "../../../gen/skep/v1/volume.ts";
 import {
   type ArchiveResult,
@@ -154,7 +155,8 @@ function doubtsOf({ members, snapshot }: Candidate, losses: Losses): readonly Lo
 function planOf(view: View, candidate: Candidate, name: string, shared: readonly string[]): RestorePlan {
   const { node, snapshot, state } = candidate;
   const row = view.table("volume").get(name);
-  const unfit = blockerForTasks(view, name, node);
+  // Tasks run on a drained home until another node can take them.
+  const unfit = node.spec?.availability === NodeAvailability.DRAIN ? undefined : blockerForTasks(view, name, node);
   return {
     Snapshot: {
       ID: idOf(candidate),
@@ -178,7 +180,7 @@ function planOf(view: View, candidate: Candidate, name: string, shared: readonly
 function warningsOf(view: View, { node, state, snapshot }: Candidate): readonly string[] {
   const warnings: string[] = [];
   const stored = view.table("standby").get(state.id);
-  if (stored?.nodeId && ![stored.nodeId, ...stored.former].includes(node.id))
+  if (stored?.nodeId && ![stored.home, stored.nodeId, ...stored.former].includes(node.id))
     warnings.push(`${nodeName(node)} reports the newest copy, but the swarm has no record of making it the standby`);
   const held = state.snapshots.findLast((each) => each.heldUntilMs !== undefined && each !== snapshot);
   if (held) {
