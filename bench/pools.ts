@@ -106,10 +106,18 @@ async function measureProjects(hosts: Hosts): Promise<void> {
   for (const round of rounds) {
     for (const project of saved) {
       await deploy(project, round);
-      await timed("rollback --data until it serves, s", project.name, host, async () => {
-        await host.skep(["stack", "rollback", "--data", "--yes", project.name], { timeoutMs });
-        await untilServing(project);
+      const startTime = `${bin}/psql -At -U postgres -h ${project.volumePath} -c "select pg_postmaster_start_time()"`;
+      const before = await project.sh(startTime);
+      let command: Promise<unknown> | undefined;
+      // The command goes on to monitor the new task.
+      await timed("rollback --data until it serves, s", project.name, host, () => {
+        command = host.skep(["stack", "rollback", "--data", "--yes", project.name], { timeoutMs });
+        return Promise.race([
+          project.sh(`until now=$(${startTime} 2>/dev/null) && [ "$now" != "${before}" ]; do sleep 0.1; done`),
+          command.then(() => untilServing(project)),
+        ]);
       });
+      await command;
       await project.skep("volume prune --force");
     }
     if (round > 1 && flags["only-restic"]) continue;
