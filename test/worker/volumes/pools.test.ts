@@ -8,6 +8,7 @@ import {
   type Point,
   parsePoints,
   pointName,
+  sparePoints,
 } from "../../../src/worker/volumes/pools/points.ts";
 import { type MemberFacts, nextRepair, type Phase, type Repair } from "../../../src/worker/volumes/pools/repairs.ts";
 import {
@@ -252,15 +253,17 @@ describe("space", () => {
     expect(write({ sizeBytes: sizeFor(0), usedBytes: 12e6 }, paces, 100).sizeBytes).toBe(384 * mebibyte);
   });
 
-  test("restore points do not take the last fifth of a disk", () => {
+  test("spare restore points do not take the last fifth of a disk", () => {
     const facts = {
       sizeBytes: 4_096 * mebibyte,
       usedBytes: 3_200 * mebibyte,
       comingBytes: 0,
       hasPoints: true,
+      hasSparePoints: true,
       diskBytes: 40_000 * mebibyte,
     };
-    expect(nextSpaceStep({ ...facts, diskFreeBytes: 8_000 * mebibyte })).toBe("dropPoint");
+    expect(nextSpaceStep({ ...facts, diskFreeBytes: 8_000 * mebibyte })).toBe("dropSpare");
+    expect(nextSpaceStep({ ...facts, diskFreeBytes: 8_000 * mebibyte, hasSparePoints: false })).toBe(4_800 * mebibyte);
     expect(nextSpaceStep({ ...facts, diskFreeBytes: 9_000 * mebibyte })).toBe(4_800 * mebibyte);
     const largeDisk = { diskBytes: 400_000 * mebibyte, diskFreeBytes: 50_000 * mebibyte };
     expect(nextSpaceStep({ ...facts, ...largeDisk })).toBe(4_800 * mebibyte);
@@ -315,5 +318,6 @@ describe("restore points", () => {
     const points = after([1, 2, 3, 4], (number) => (number === 2 ? "deploy" : "minute"));
     expect(parsePoints(["new", ...points.map(pointName).toReversed()])).toEqual(points);
     expect(cheapestPoint(points, ({ number }) => number === 1)?.number).toBe(3);
+    expect(sparePoints(points, ({ number }) => number === 1).map(({ number }) => number)).toEqual([3]);
   });
 });

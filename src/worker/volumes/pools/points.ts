@@ -46,6 +46,11 @@ export function expiredPoints(points: readonly Point[]): readonly Point[] {
   return points.filter((point) => !kept.has(point));
 }
 
+/** Those that may go to keep a pool small, the oldest first. The rest go only if it cannot grow. */
+export function sparePoints(points: readonly Point[], isRead: (point: Point) => boolean): readonly Point[] {
+  return points.slice(0, -1).filter((point) => point.cause !== "deploy" && !isRead(point));
+}
+
 /** The point that gives way first. Those of deploys follow all others, and those that are being read come last. */
 export function cheapestPoint(points: readonly Point[], isRead: (point: Point) => boolean): Point | undefined {
   const worthOf = (point: Point): number => 2 * Number(isRead(point)) + Number(point.cause === "deploy");

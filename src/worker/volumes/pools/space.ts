@@ -1,6 +1,6 @@
 // Decides the size of a pool, when to look at it again, and when its restore points give way. Pure.
 //
-// Even an overwrite fails in a full pool, so it grows well before that. A pool never shrinks. So its restore points may
+// Even an overwrite fails in a full pool, so it grows well before that. A pool never shrinks. So its spare restore points may
 // make it grow only while the disk has plenty of room, and the application's own data until the disk is nearly full.
 //
 // A burst needs no pause. Btrfs writes out what is in memory before it fails a write, so a pool fills no faster than its
@@ -36,10 +36,12 @@ export interface Disk {
 
 export interface SpaceFacts extends Demand, Disk {
   readonly hasPoints: boolean;
+  /** Some of them may go although the pool could grow. */
+  readonly hasSparePoints?: boolean;
 }
 
 /** A number is the size to grow to. */
-export type SpaceStep = "fine" | "dropPoint" | "full" | number;
+export type SpaceStep = "fine" | "dropSpare" | "dropPoint" | "full" | number;
 
 export function nextSpaceStep(facts: SpaceFacts): SpaceStep {
   const { sizeBytes, usedBytes, comingBytes, hasPoints, diskBytes, diskFreeBytes } = facts;
@@ -47,7 +49,7 @@ export function nextSpaceStep(facts: SpaceFacts): SpaceStep {
   const wanted = sizeFor(usedBytes, comingBytes);
   // A pool that is small beside the free space is not what fills the disk, so its points would go in vain.
   const crowdsDisk = diskFreeBytes - (wanted - sizeBytes) < Math.min(diskBytes / 5, 4 * wanted);
-  if (hasPoints && crowdsDisk && !isUrgent(facts)) return "dropPoint";
+  if (facts.hasSparePoints && crowdsDisk && !isUrgent(facts)) return "dropSpare";
   const possible = Math.floor((sizeBytes + spareBytesOf(facts)) / stepBytes) * stepBytes;
   if (possible > sizeBytes) return Math.min(wanted, possible);
   return hasPoints ? "dropPoint" : "full";

@@ -14,7 +14,15 @@ import { type Log, messageOf, SwarmError } from "../../../../base/index.ts";
 import { Semaphore } from "../../../tasks/semaphore.ts";
 import { HostSnapshots } from "../../standby/host/snapshots.ts";
 import { absent, flush, writeNote } from "../../transfer/host/notes.ts";
-import { cheapestPoint, expiredPoints, type Point, type PointCause, parsePoints, pointName } from "../points.ts";
+import {
+  cheapestPoint,
+  expiredPoints,
+  type Point,
+  type PointCause,
+  parsePoints,
+  pointName,
+  sparePoints,
+} from "../points.ts";
 import type { PauseWriters, PoolMember } from "../pools.ts";
 import type { Phase } from "../repairs.ts";
 import { type Space, sizeFor, spareBytesOf } from "../space.ts";
@@ -75,7 +83,8 @@ export class Pool {
     const watched = {
       uuid: () => this.#manifest?.uuid ?? "",
       hasPoints: async () => this.snapshots.canGiveWay || (await this.points()).length > 0,
-      dropCheapest: () => this.#dropCheapest(),
+      hasSparePoints: async () => (await this.#sparePoints()).length > 0,
+      dropCheapest: (onlySpare: boolean) => this.#dropCheapest(onlySpare),
       pauseUntil: async (end: Promise<void>) => pauseWriters?.(this.name, end),
     };
     this.#watch = new SpaceWatch({ name: this.name, directory, live: this.live, faults: this.faults, ...watched }, log);
@@ -296,10 +305,15 @@ export class Pool {
     await flush(this.#directory);
   }
 
-  async #dropCheapest(): Promise<boolean> {
-    const point = cheapestPoint(await this.points(), ({ id }) => this.#read.includes(id));
+  async #sparePoints(): Promise<readonly Point[]> {
+    return sparePoints(await this.points(), ({ id }) => this.#read.includes(id));
+  }
+
+  async #dropCheapest(onlySpare: boolean): Promise<boolean> {
+    const candidates = await (onlySpare ? this.#sparePoints() : this.points());
+    const point = cheapestPoint(candidates, ({ id }) => this.#read.includes(id));
     if (point === undefined) {
-      if (!this.snapshots.canGiveWay) return false;
+      if (onlySpare || !this.snapshots.canGiveWay) return false;
       await this.snapshots.giveWay();
       // @log The disk has too little free space for the pool to grow. The standby then needs a full copy.
       this.#log.warn("the snapshots for a standby gave way to the application's data", { pool: this.name });

@@ -17,6 +17,7 @@ import {
   nextLookMs,
   nextSpaceStep,
   type Space,
+  type SpaceFacts,
   type SpaceStep,
 } from "../space.ts";
 import { growImage, shell } from "./image.ts";
@@ -35,12 +36,14 @@ export interface WatchedPool {
   readonly faults: { set(topic: "space", text: string): void; delete(topic: "space"): void };
   uuid(): string;
   hasPoints(): Promise<boolean>;
-  /** Deletes the restore point that is worth least. False: there is none. */
-  dropCheapest(): Promise<boolean>;
+  hasSparePoints(): Promise<boolean>;
+  /** Deletes the restore point that is worth least. False: there is none, or none that is spare. */
+  dropCheapest(onlySpare: boolean): Promise<boolean>;
   /** Pauses the pool's writers until `end` settles, or for as long as a pause may last. */
   pauseUntil(end: Promise<void>): Promise<unknown>;
 }
 
+type Wish = Pick<SpaceFacts, "comingBytes" | "hasPoints" | "hasSparePoints"> & { readonly copiedBytes: number };
 type Refusal = Exclude<SpaceStep, number>;
 
 export class SpaceWatch {
@@ -140,20 +143,20 @@ export class SpaceWatch {
       faults.delete("space");
       return nextLookMs(space);
     }
+    const points = { hasPoints: await this.#pool.hasPoints(), hasSparePoints: await this.#pool.hasSparePoints() };
     let failure: string | undefined;
-    const step = await this.#grow({ copiedBytes: 0, comingBytes, hasPoints: await this.#pool.hasPoints() }).catch(
-      (error: unknown) => {
-        failure = messageOf(error);
-      },
-    );
+    const step = await this.#grow({ copiedBytes: 0, comingBytes, ...points }).catch((error: unknown) => {
+      failure = messageOf(error);
+    });
     const now = { ...this.space, comingBytes: 0 };
     // A forecast may grow the pool, but only real use costs a restore point.
     if (hasRoom(now)) faults.delete("space");
-    else if (step === "dropPoint") this.#giveWay(isUrgent({ ...now, comingBytes }));
+    else if (step === "dropSpare") this.#giveWay({ onlySpare: true });
+    else if (step === "dropPoint") this.#giveWay({ pausesWriters: isUrgent({ ...now, comingBytes }) });
     else if (step !== "fine") {
       const why = failure ?? `the disk of ${dirname(directory)} is nearly full`;
       faults.set("space", `the pool ${name} is running out of space, and cannot grow: ${why}`);
-      if (isUrgent(now) && (await this.#pool.hasPoints())) this.#giveWay(true);
+      if (isUrgent(now) && points.hasPoints) this.#giveWay({ pausesWriters: true });
     }
     return step === "fine" ? 0 : failure ? retryMs : nextLookMs(now);
   }
@@ -173,7 +176,7 @@ export class SpaceWatch {
   }
 
   /** Returns why the pool grows no further. */
-  #grow({ copiedBytes, ...facts }: { copiedBytes: number; comingBytes: number; hasPoints: boolean }): Promise<Refusal> {
+  #grow({ copiedBytes, ...facts }: Wish): Promise<Refusal> {
     const { name, directory } = this.#pool;
     const grow = async (): Promise<Refusal> => {
       for (;;) {
@@ -199,8 +202,8 @@ export class SpaceWatch {
     return this.#growth.run(0, grow, never);
   }
 
-  #giveWay(pausesWriters: boolean): void {
-    this.#dropping ??= this.#dropPoints()
+  #giveWay({ onlySpare = false, pausesWriters = false }): void {
+    this.#dropping ??= this.#dropPoints(onlySpare)
       .catch(() => undefined)
       .finally(() => (this.#dropping = undefined));
     if (!pausesWriters || this.#isPausing) return;
@@ -212,10 +215,10 @@ export class SpaceWatch {
   }
 
   /** A deleted file may be in every point, so each round deletes twice as many. */
-  async #dropPoints(): Promise<void> {
+  async #dropPoints(onlySpare: boolean): Promise<void> {
     for (let batch = 1; !hasRoom({ ...this.space, comingBytes: 0 }); batch *= 2) {
       let count = 0;
-      while (count < batch && (await this.#pool.dropCheapest())) count++;
+      while (count < batch && (await this.#pool.dropCheapest(onlySpare))) count++;
       if (count === 0) return;
       const freed = "btrfs -q filesystem sync .; btrfs -q subvolume sync -s 1 .; btrfs -q filesystem sync .";
       await shell(dirname(this.#pool.live), freed);
