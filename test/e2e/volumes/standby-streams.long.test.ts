@@ -106,7 +106,9 @@ onRealHosts(...needs(["btrfs", "mkfs.ext4"], "a standby's pool", { timeout: 120_
     const back = await take(4, standby, 2);
     const difference = streamOf(back, second, standby);
     expect(difference.length).toBeLessThan(10_000);
+    await home.takePoint("minute", (work) => work());
     await receive(back, difference, home);
+    expect(await home.points()).toEqual([]);
     expect(existsSync(join(home.snapshots.pathOf(back), "rows/data/c"))).toBe(true);
   });
 

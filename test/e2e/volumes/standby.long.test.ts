@@ -1,7 +1,8 @@
 // A project with `skep.snapshots=standby` on the manager h1, whose standby is the worker h2.
 
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { needs } from "../../support/programs.ts";
+import { newPage, startBrowser, startUi } from "../support/browser.ts";
 import { busybox, type Hosts, startHosts } from "../support/index.ts";
 import { onRealHosts } from "../support/on-real-hosts.ts";
 import { PooledProject, startOwnSwarm } from "../support/pooled-project.ts";
@@ -63,7 +64,24 @@ onRealHosts(...needs(["btrfs", "rsync", "git", "setfattr"], "standby", { timeout
     await expect(standby.sh(`setpriv --reuid 70 --regid 70 --clear-groups ls ${snapshots()}`)).rejects.toThrow(
       "denied",
     );
-    expect.soft(await problems()).toBeNull();
+    expect(await problems()).toBeNull();
+  });
+
+  test(...needs(["chromium"], "`skep ui` shows the standby, and keeps its age current"), async () => {
+    await using browser = await startBrowser();
+    const ui = startUi(shop.host.daemon.socketPath);
+    onTestFinished(async () => {
+      await ui.stop();
+    });
+    const { page, errors } = await newPage(browser);
+    await page.goto(await ui.nextAddress());
+    await page.getByRole("link", { name: /^Volumes/ }).click();
+    const ages = new Set<string>();
+    await shop.until("the page has shown two ages", async () => {
+      const age = /h2, \d+ seconds? old/.exec(await page.locator("body").innerText())?.[0];
+      return age !== undefined && ages.add(age).size > 1;
+    });
+    expect(errors).toEqual([]);
   });
 
   test("the standby has the project's files, and its image survives a prune", async () => {

@@ -250,6 +250,12 @@ export class Pool {
     return this.#taking.run(0, take, never);
   }
 
+  /** A former home outlasts its members as a standby. No restore can name its points then. */
+  async dropUnreachablePoints(): Promise<void> {
+    if (this.members.length + this.former.length > 0) return;
+    for (const point of await this.points()) await this.#delete(point);
+  }
+
   /** Keeps a point from expiring. It still gives way to the application. */
   hold({ id }: Point): Disposable {
     this.#read.push(id);

@@ -35,6 +35,7 @@ interface SnapshotPool extends CheckedPool {
   mount(): Promise<void>;
   prepareSnapshot(): Promise<void>;
   reserve(bytes: number): Promise<void>;
+  dropUnreachablePoints(): Promise<void>;
   removeIfUnused(): Promise<unknown>;
 }
 
@@ -121,6 +122,7 @@ export class HostSnapshots extends PoolSnapshots {
   }
 
   async receive(snapshot: StandbySnapshot, { signal, pipe }: Step): Promise<void> {
+    await this.#pool.dropUnreachablePoints();
     await this.#makeDirectory();
     const command = ["sh", "-c", `exec btrfs -q receive -e --chroot -m ${inside.copy} ${inside.copy}`] as const;
     const options = { directories: { copy: this.#path }, signal };
