@@ -22,7 +22,6 @@ const { values: flags } = parseArgs({
 });
 const seconds = Number(flags.seconds);
 const metricsAddress = "127.0.0.1:9323";
-const sleeper = { command: ["sleep", "99999"], init: true, volumes: ["rows:/d"] };
 const writer = `const fs = require("fs"); process.chdir(process.argv[1]);
   const table = fs.openSync("table", "r+"); const log = fs.openSync("log", "a"); const pages = fs.fstatSync(table).size >> 13;
   let count = 0; const startMs = Date.now();
@@ -107,7 +106,12 @@ async function deploy(
 ): Promise<readonly PooledProject[]> {
   const projects = Array.from({ length: count }, (_, at) => new PooledProject(home, `shop${at}`));
   await home.skep(["node", "update", "--availability", "pause", standby.name]);
-  await Promise.all(projects.map((project) => project.up("standby", sleeper)));
+  for (const project of projects) {
+    const options = `--label skep.snapshots=standby --mount src=${project.name}_rows,dst=/d --no-resolve-image --init`;
+    await project.skep(`service create -d --name ${project.name} ${options} ${busybox.name} sleep 99999`);
+  }
+  for (const { volumePath } of projects)
+    while ((await home.exec(["test", "-L", volumePath], { mayFail: true })).code !== 0) await sleep(1_000);
   for (const project of projects) await fill?.(project);
   await home.skep(["node", "update", "--availability", "active", standby.name]);
   while ((await agesOf()).filter((age) => age < 15).length < count) await sleep(2_000);
