@@ -57,6 +57,13 @@ try {
 }
 
 async function measureBusy(): Promise<void> {
+  const cpuPerCycle = async (forSeconds: number): Promise<number> => {
+    const before = cpuOf(home) + cpuOf(standby);
+    await sleep(forSeconds * 1_000);
+    return (cpuOf(home) + cpuOf(standby) - before) / (forSeconds / 10);
+  };
+  await sleep(10_000);
+  const rest = await cpuPerCycle(20);
   const [project] = await deploy(1, async (own) => {
     const upload = `head -c ${Number(flags.files) * 2}K /dev/urandom | split -a 4 -b 2K - uploads/`;
     await own.sh(`cd ${own.volumePath}; head -c ${flags.megabytes}M /dev/urandom > table; mkdir uploads; ${upload}`);
@@ -64,13 +71,13 @@ async function measureBusy(): Promise<void> {
   if (project === undefined) return;
   await home.start([process.execPath, "-e", writer, `${project.volumePath}/`], `${home.directory}/writer.log`);
   await sleep(15_000);
-  const before = cpuOf(home) + cpuOf(standby);
   const ages: number[] = [];
-  const startMs = performance.now();
-  for (; performance.now() - startMs < seconds * 1_000; await sleep(500)) ages.push(...(await agesOf()));
-  const perCycle = (cpuOf(home) + cpuOf(standby) - before) / ((performance.now() - startMs) / 10_000);
-  console.log(`oldest standby ${Math.max(...ages)} s, in ${ages.length} samples`);
-  console.log(`CPU of both daemons and their programs in 10 s, with the samples: ${perCycle.toFixed(2)} s`);
+  const endMs = performance.now() + seconds * 1_000;
+  for (; performance.now() < endMs; await sleep(500)) ages.push(...(await agesOf()));
+  console.log(`oldest standby ${Math.max(...ages).toFixed(1)} s, in ${ages.length} samples`);
+  // Samples cost CPU time too, so this is a period of its own.
+  const busy = await cpuPerCycle(seconds);
+  console.log(`CPU of both daemons and their programs in 10 s: ${busy.toFixed(2)} s, and ${rest.toFixed(2)} s at rest`);
   // As between two hosts, rsync sends only the changed blocks.
   const copy = `${home.directory}/rsync-copy`;
   const timed = `time rsync -aHAX --inplace --no-whole-file ${project.volumePath}/ ${copy}`;
@@ -87,6 +94,7 @@ async function measureIdle(count: number): Promise<void> {
       .map((host, at) => `${((100 * (cpuOf(host) - (before[at] ?? 0))) / forSeconds).toFixed(1)}%`)
       .join(" and ");
   };
+  await sleep(10_000);
   console.log(`CPU of the home and the standby without groups: ${await share(seconds / 4)}`);
   await deploy(count);
   // The first restore points and the records of the deploys come first.
