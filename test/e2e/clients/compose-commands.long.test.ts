@@ -151,7 +151,7 @@ onRealHosts(...needs(["docker-compose-2", "docker-buildx"], "skep compose"), () 
       await sh(project.with(env), "compose run db echo hi; compose up -d >&2; compose cp compose.yaml db:/tmp"),
     ).toBe("hi\n");
     expect((await user.docker(["exec", "-i", "blog-db-1", "sh"], { input: "ls /tmp" })).stdout).toBe("compose.yaml\n");
-    await expect(user.docker(["exec", "pg", "true"])).rejects.toThrow("permission denied");
+    await expect(user.docker(["exec", "pg", "true"])).rejects.toThrow("No such container");
     for (const line of ["cp db:/etc/passwd .", "cp compose.yaml db:/tmp"])
       await expect(sh(shop.with(env), `compose ${line}`)).rejects.toThrow('service "db" is not running');
     const built = project.with(env).write({ "other.yaml": "services: {db: {build: .}}" });
