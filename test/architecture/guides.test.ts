@@ -44,10 +44,10 @@ test("a tutorial or guide has at most 1,500 words, and all of them 30,000", () =
   expect(wordsIn(pages.map(read).join(""))).toBeLessThanOrEqual(30_000);
 });
 
-test("the whole manual has at most 116,000 words", () => {
+test("the whole manual has at most 110,000 words", () => {
   const all = readdirSync("docs", { recursive: true, encoding: "utf8" }).filter((path) => path.endsWith(".md"));
   expect(all.length).toBeGreaterThan(pages.length);
-  expect(wordsIn(all.map((path) => read(`docs/${path}`)).join(""))).toBeLessThanOrEqual(116_000);
+  expect(wordsIn(all.map((path) => read(`docs/${path}`)).join(""))).toBeLessThanOrEqual(110_000);
 });
 
 test("no cell of a guide's tables has more than 35 words", () => {
