@@ -1,4 +1,4 @@
-// Builds dist/: cli.js, daemon.js with its native addons, names.cjs, the files of `skep ui`, and the licence notices.
+// Builds dist/: cli.js, daemon.js with its native addons, names.cjs, lease.cjs, the files of `skep ui`, and the licence notices.
 // Usage: npm run build. npm also runs it as `prepare`: after `npm ci`, and for a package from a git repository.
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import process from "node:process";
@@ -77,21 +77,22 @@ const daemon = await buildBundle("daemon", {
   ],
 });
 
-// The name server is a process of its own, and loads nothing of the daemon.
-const names = await build({
+// The name server and the guard of the leases are processes of their own, and load nothing of the daemon.
+const helpers = await build({
   absWorkingDir: root,
   bundle: true,
   logLevel: "warning",
   metafile: true,
   platform: "node",
   target: "node26",
-  entryPoints: ["src/worker/network/host/name-server/main.ts"],
-  outfile: "dist/names.cjs",
+  entryPoints: { names: "src/worker/network/host/name-server/main.ts", lease: "src/worker/volumes/lease/host/main.ts" },
+  outdir: "dist",
+  outExtension: { ".js": ".cjs" },
 });
 
 const native = copyAddons(root);
 
-const inputs = [...cli, ...daemon, ...[ui, names].flatMap(({ metafile }) => Object.keys(metafile.inputs))];
+const inputs = [...cli, ...daemon, ...[ui, helpers].flatMap(({ metafile }) => Object.keys(metafile.inputs))];
 writeFileSync(`${root}dist/THIRD-PARTY-NOTICES.txt`, noticesOf(root, inputs, native));
 // stage-image.mjs finds the packages that a build needs in this list.
 writeFileSync(`${root}dist/inputs.json`, JSON.stringify(inputs));

@@ -121,7 +121,8 @@ export const areas: Readonly<Record<string, Area>> = {
   // One file, which waits for each failover.
   postgres: { sources: ["docs/guides/postgres.md", "examples/postgres/"], tests: ["manual/postgres"], isLarge: true },
   pools: { names: ["pools", "pool-names"], tests: ["volumes/pool"] },
-  standby: { names: ["standby", "standbys", "promotion"], tests: ["volumes/standby"] },
+  standby: { names: ["standby", "standbys", "promotion"], tests: ["volumes/standby", "!volumes/standby-failover"] },
+  failover: { names: ["failover", "lease", "leases"], tests: ["volumes/standby-failover"] },
   // One file, which emulates a machine.
   "pools-kernel": { sources: ["src/worker/volumes/pools/host/image.ts"], tests: ["install/old-kernel."] },
   previews: { names: ["previews"], sources: ["examples/git/"], tests: ["previews/"] },

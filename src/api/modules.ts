@@ -263,7 +263,9 @@ export interface LeaderParts {
   readonly nodePaths: { list(node: Node): Promise<readonly NodePath[]> };
   readonly mover: VolumeMoves;
   readonly standbys: {
-    ofVolume(name: string): { readonly nodeId: string; readonly ageMs?: number | undefined } | undefined;
+    ofVolume(
+      name: string,
+    ): { readonly nodeId: string; readonly ageMs?: number | undefined; readonly takesOver: boolean } | undefined;
   };
   readonly provisionalHomes: { update(): Promise<void> };
   readonly archives: VolumeArchives;

@@ -15,6 +15,7 @@ import {
   devicesOf,
   Haproxy,
   HostExecs,
+  HostLeaseGuard,
   HostPauseGuard,
   HostPools,
   HostSentCopies,
@@ -121,6 +122,7 @@ export async function openHostModules(
     marks: new HostVolumeMarks(dataDir, systemRandom, systemClock),
     volumeFiles,
     pools: await HostPools.open(`${resolve(dataDir)}-pools`, volumeFiles, log),
+    leaseGuard: new HostLeaseGuard(),
     pauseGuard: new HostPauseGuard(address.path, inMemory("skep-pauses-")),
     execs: new HostExecs(`${dataDir}/${directories.dumps}`),
     proxy: new Haproxy({

@@ -64,6 +64,7 @@ import {
   UsageCollector,
   type UsageCopy,
 } from "./usage/index.ts";
+import { FailoverLoop } from "./volumes/failover/index.ts";
 import { Mover } from "./volumes/mover/index.ts";
 import { PoolLoop } from "./volumes/pools/index.ts";
 import { Promoter } from "./volumes/promotion/index.ts";
@@ -243,6 +244,7 @@ export class LeaderRuntime {
       mover: this.mover,
       pools: new PoolLoop({ ...featureOf("mover"), moves: this.mover }),
       standbys: this.standbys,
+      failover: new FailoverLoop({ ...featureOf("mover"), standbys: this.standbys }),
       backups: this.backups,
       claimCheck: this.claimCheck,
       rebalancer: new Rebalancer(featureOf("rebalancer")),

@@ -14,10 +14,10 @@ export function ingressOf(view: View): Network | undefined {
   return network;
 }
 
-/** Whether a service has received an ingress port or an internal port. */
+/** Whether a service has received an ingress port or an internal port, or two nodes renew a lease through the network. */
 export function isMeshUsed(view: View): boolean {
   const [service] = view.table("service").by("mesh", inMesh);
-  return service !== undefined;
+  return service !== undefined || [...view.table("standby").all()].some(({ lease }) => lease);
 }
 
 /** The service that has received this port. */

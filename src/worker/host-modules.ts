@@ -15,6 +15,7 @@ import type { Proxy } from "./sites/proxy.ts";
 import type { ReadLimitHits } from "./tasks/modules.ts";
 import type { ReadHostCounters } from "./usage/rates.ts";
 import type { HostFiles } from "./volumes/copies.ts";
+import type { LeaseGuard } from "./volumes/lease/leases.ts";
 import type { VolumeMarks } from "./volumes/marks.ts";
 import type { Pools } from "./volumes/pools/pools.ts";
 import type { VolumeFiles } from "./volumes/transfer/files.ts";
@@ -38,6 +39,7 @@ export interface WorkerHost extends HostNetwork {
   readonly marks: VolumeMarks;
   readonly volumeFiles: VolumeFiles;
   readonly pools: Pools;
+  readonly leaseGuard: LeaseGuard;
   readonly pauseGuard: PauseGuard;
   readonly execs: MarkedExecs & ExecKiller;
   readonly restic: Restic;

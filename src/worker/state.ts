@@ -1,6 +1,7 @@
 // What a node remembers of its tasks: assignments, the last status of each, and the boot in which they ran.
 
 import type { MigrationState, NetworkHead, TaskAssignment } from "../gen/skep/v1/dispatcher.ts";
+import type { Hold } from "../gen/skep/v1/lease.ts";
 import type { NodeDescription, TaskStatus } from "../gen/skep/v1/objects.ts";
 
 /** When the node last deleted history to free disk space. */
@@ -14,6 +15,7 @@ export type LocalChange =
   | { readonly kind: "forget"; readonly taskId: string; readonly mustSync?: boolean }
   | { readonly kind: "boot"; readonly bootId: string }
   | { readonly kind: "deletions"; readonly deletions: Deletions }
+  | { readonly kind: "leases"; readonly leases: readonly Hold[]; readonly mustSync: true }
   | { readonly kind: "migration"; readonly migration: MigrationState | undefined }
   | {
       readonly kind: "network";
@@ -82,6 +84,7 @@ export interface LocalContent {
   /** The migration from Docker's swarm mode, as a leader last described it. */
   readonly migration?: MigrationState;
   readonly deletions?: Deletions;
+  readonly leases?: readonly Hold[];
   /** A leader may know of an end that is missing in `tasks`. */
   readonly isOutdated?: boolean;
 }
@@ -110,6 +113,7 @@ export class MemoryState implements LocalState {
   #isOutdated = false;
   #migration: MigrationState | undefined;
   #deletions: Deletions | undefined;
+  #leases: readonly Hold[] | undefined;
 
   load(): Promise<LocalContent> {
     const tasks = [...this.#assignments.values()].map((assignment) => ({
@@ -125,6 +129,7 @@ export class MemoryState implements LocalState {
       networks,
       ...(this.#migration && { migration: this.#migration }),
       ...(this.#deletions && { deletions: this.#deletions }),
+      ...(this.#leases && { leases: this.#leases }),
       ...(this.#isOutdated && { isOutdated: true }),
     });
   }
@@ -167,6 +172,9 @@ export class MemoryState implements LocalState {
         return;
       case "deletions":
         this.#deletions = change.deletions;
+        return;
+      case "leases":
+        this.#leases = change.leases;
         return;
       case "migration":
         this.#migration = change.migration;

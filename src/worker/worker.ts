@@ -41,6 +41,7 @@ import { Visitors } from "./tasks/visitors.ts";
 import { exposeUsage } from "./usage/metrics.ts";
 import { UsageSampler } from "./usage/sampler.ts";
 import { AnonymousKeeper } from "./volumes/anonymous/keeper.ts";
+import { Leases } from "./volumes/lease/leases.ts";
 import { NewerCopies } from "./volumes/newer-copies.ts";
 import { PoolMover } from "./volumes/pools/mover.ts";
 import type { Pause } from "./volumes/quiesced.ts";
@@ -69,6 +70,7 @@ export class Worker {
   readonly #transfers: TransferJobs;
   readonly #anonymous: AnonymousKeeper | undefined;
   readonly #newerCopies: NewerCopies;
+  readonly #leases: Leases | undefined;
   readonly #agent: Agent;
   readonly #availability: Availability;
   readonly #usage: UsageSampler;
@@ -110,6 +112,14 @@ export class Worker {
     this.#anonymous = anonymous;
     const poolMover = modules.pools && new PoolMover({ ...modules, pools: modules.pools });
     this.#newerCopies = new NewerCopies(options.nodeId, modules);
+    this.#leases =
+      modules.leaseGuard &&
+      new Leases({
+        ...modules,
+        leaseGuard: modules.leaseGuard,
+        store: (...change) => this.#tasks.journal.write(...change),
+        changed: () => this.factsChanged(),
+      });
     this.#failedLogs = modules.logDirectory && new FailedLogs(modules.logDirectory, modules);
     const retainedLogs =
       modules.retainedLogDirectory &&
@@ -162,6 +172,7 @@ export class Worker {
         projectFiles,
         anonymous,
         poolMover,
+        leases: this.#leases,
         contact,
         onWriteErrorChange: () => this.#diskWatch.update(),
         askNodes: (nodeIds) => this.#agent.askNodes(nodeIds),
@@ -270,6 +281,7 @@ export class Worker {
           anonymous,
           poolMover,
           retainedLogs,
+          leases: this.#leases,
           imageTags: this.#imageCollector?.tags,
           imageCollector: this.#imageCollector,
           failedLogs: this.#failedLogs,
@@ -399,6 +411,7 @@ export class Worker {
     this.#dockerGuard.setMigration(content.migration);
     this.#deletions = content.deletions ?? {};
     this.#networks.recall(content.networks);
+    this.#leases?.recall(content.leases);
     this.#tasks.restore(content);
     this.#networks.setTasks(this.#tasks.currentAssignments);
     if (this.#duplicateError !== undefined) this.#stopAsDuplicate(this.#duplicateError);
@@ -424,6 +437,7 @@ export class Worker {
       this.#transfers.run(signal),
       this.#anonymous?.run(signal),
       this.#newerCopies.run(signal),
+      this.#engineWatch.firstCheck.then(() => this.#leases?.run(signal)),
       sweepCheckContainers(this.#modules, signal),
     ]);
   }
@@ -437,8 +451,9 @@ export class Worker {
   }
 
   /** Lets the open requests finish, because the machine goes down. Call it before `leaving`. */
-  prepareShutdown(): Promise<void> {
-    return this.#availability.prepareShutdown();
+  async prepareShutdown(): Promise<void> {
+    await this.#availability.prepareShutdown();
+    await this.#leases?.prepareShutdown();
   }
 
   /** Tells the leader that the machine goes down or the node leaves, so that it replaces the tasks at once. */
@@ -450,6 +465,7 @@ export class Worker {
   async removeAll(signal: AbortSignal): Promise<void> {
     // The keys of the sites leave the node even if its engine hangs.
     await Promise.all([this.#retainedLogs?.removeAll(), this.#sites.removeAll(signal), this.#tasks.removeAll(signal)]);
+    await this.#leases?.removeAll();
     await this.#newerCopies.releaseAll(signal);
     await this.#attachments.releaseAll(signal);
     await this.#nodeLocal.prune(signal);
@@ -497,7 +513,8 @@ export class Worker {
     const firewall = report || faults.length > 0 ? { closedPorts: [], keptPorts: [], ...report, faults } : undefined;
     const overlay = { ...this.#networks.ability, warnings: this.#warnings.shown, firewall };
     const facts = { ...this.#modules.daemonFacts(), ...this.#start, ...this.#rebootWatch.facts };
-    return info && { ...describeNode(info, facts, overlay, this.#dockerGuard.conflicts), ...this.#deletions };
+    const stored = { ...this.#deletions, ...(this.#leases?.isActive && { hasLeases: true }) };
+    return info && { ...describeNode(info, facts, overlay, this.#dockerGuard.conflicts), ...stored };
   }
 
   async #diskMeasured(space: DiskSpace): Promise<void> {

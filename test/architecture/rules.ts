@@ -128,7 +128,8 @@ export const programStarters: Readonly<Record<string, string>> = {
   "cli/host/terminal.ts": "the CLI has no raised priority, and shares its terminal",
   "cli/images/docker-cli.ts": "the CLI has no raised priority, and shares its terminal",
   "engine/docker/input-guard.ts": "must act after the daemon's death",
-  "worker/network/host/name-server/link.ts": "the name server outlives the daemon, and must answer on a busy host",
+  "worker/host/lasting-process.ts":
+    "the name server and the guard of the leases outlive the daemon, and must act on a busy host",
   "worker/network/host/name-server/main.ts": "starts its own successor",
   "worker/network/host/name-server/sockets.ts": "gets sockets over Node's IPC channel",
   "worker/network/host/path-probes.ts": "gets sockets over Node's IPC channel",

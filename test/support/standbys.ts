@@ -2,6 +2,7 @@
 
 import type { Standby } from "../../src/gen/skep/v1/standby.ts";
 import { SimCluster, type SimClusterOptions, type SimServiceOptions } from "../simulator/cluster/index.ts";
+import { SimLeaseGuard } from "../simulator/lease-guard.ts";
 import { SimPools } from "../simulator/pools.ts";
 
 export class StandbySwarm {
@@ -16,6 +17,7 @@ export class StandbySwarm {
     const cluster = await SimCluster.start({ hosts: 3, hasData: true, ...options });
     for (const host of cluster.hosts) {
       host.pools = host.disk && new SimPools(host.disk);
+      host.leaseGuard = new SimLeaseGuard(host, cluster);
       host.killDaemon();
       host.startDaemon();
     }

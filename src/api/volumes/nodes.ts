@@ -83,10 +83,12 @@ export async function survey(call: LeaderCall, { names, measure }: SurveyRequest
   const shown = (copy: SwarmVolumeCopy): SwarmVolumeCopy =>
     seesLabelled(call.rights, copy.Labels) ? copy : { ...copy, Options: redactOptions(copy.Options) };
   const withStandby = (name: string): Pick<SwarmVolume, "Standby"> => {
-    const { nodeId, ageMs } = call.shared.modules.node.leading()?.standbys?.ofVolume(name) ?? {};
+    const { nodeId, ageMs, takesOver } = call.shared.modules.node.leading()?.standbys?.ofVolume(name) ?? {};
     if (!nodeId) return {};
     const age = ageMs !== undefined && { Age: Math.round(ageMs / 1_000) };
-    return { Standby: { Node: encodeVolumeNode(nodeId, view.table("node"), ""), ...age } };
+    return {
+      Standby: { Node: encodeVolumeNode(nodeId, view.table("node"), ""), ...age, ...(takesOver && { Failover: true }) },
+    };
   };
   return {
     Volumes: found.map((volume) => ({ ...volume, Copies: volume.Copies.map(shown), ...withStandby(volume.Name) })),

@@ -17,12 +17,13 @@ export function volumeState({ State, Move }: VolumeOverview): string {
   return State === "moving" ? `moving to ${Move?.To.Hostname}` : State;
 }
 
-/** For example `h2, 4 seconds old`. Empty: the volume has no standby. */
+/** For example `h2, 4 seconds old, failover`. Empty: the volume has no standby. */
 export function standbyText({ Standby }: Pick<SwarmVolume, "Standby">): string {
   if (!Standby) return "";
-  const { Node, Age } = Standby;
+  const { Node, Age, Failover } = Standby;
   const missing = Node.State === "ready" ? "copying" : Node.State;
-  return `${Node.Hostname}, ${Age === undefined ? missing : `${humanDuration(Math.max(1, Age) * 1_000).toLowerCase()} old`}`;
+  const age = Age === undefined ? missing : `${humanDuration(Math.max(1, Age) * 1_000).toLowerCase()} old`;
+  return `${Node.Hostname}, ${age}${Failover ? ", failover" : ""}`;
 }
 
 /** The age of the last backup. Empty: the swarm has no backup target. */

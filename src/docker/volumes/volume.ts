@@ -70,6 +70,8 @@ export interface SwarmVolume extends VolumeRecord {
     readonly Node: VolumeNode;
     /** The seconds since the copy last equalled the home's data. Absent: it is incomplete, or its node is away. */
     readonly Age?: number;
+    /** Present: it would take over by itself if the home were lost now. */
+    readonly Failover?: true;
   };
 }
 

@@ -61,7 +61,7 @@ interface BatchResult {
 }
 
 export class Allocator extends LeaderLoop {
-  readonly tables = ["task", "network", "service", "node", "address", "attachment"] as const;
+  readonly tables = ["task", "network", "service", "node", "address", "attachment", "standby"] as const;
   readonly #queue = new WorkQueue();
   readonly #waiting = new WaitList();
   /** Networks whose waiting rows may try again, once all changes at hand are noted. */
@@ -122,6 +122,7 @@ export class Allocator extends LeaderLoop {
       else if (change.table === "address") this.#noteAddress(change.row, change.previous);
       else if (change.table === "attachment") this.#noteAttachment(change.row, change.previous);
       else if (change.table === "node") this.#noteNode(change.id, change.row, change.previous);
+      else if (change.table === "standby" && change.row?.lease) this.#noteLease();
     }
     this.#noteMesh();
     this.#enqueueWoken();
@@ -242,6 +243,12 @@ export class Allocator extends LeaderLoop {
     for (const { networkId } of this.modules.store.table("address").by("owner", id)) this.#wake(networkId);
     const service = this.modules.store.table("service").get(id);
     if ((service && this.#joinsNetworks(service)) || this.#hasAddress(id)) this.#queue.add("service", id);
+  }
+
+  /** A lease may need the ingress network before any port does. */
+  #noteLease(): void {
+    const ingress = ingressOf(this.modules.store);
+    if (ingress && !ingress.allocation) this.#queue.add("network", ingress.id);
   }
 
   /** Lets all nodes join the ingress network with the swarm's first ingress port, and leave it with the last. */

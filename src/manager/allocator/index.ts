@@ -8,7 +8,8 @@
  * AL3 An address is released only once the owner's node has seen the owner terminate, so a partition cannot cause a
  *     duplicate. It is then quarantined for 30 s.
  * AL4 A network's last free addresses are reserved for the nodes that will run its tasks.
- * AL5 An ingress port belongs to one service. Nodes are attached to the ingress network only while such a port exists.
+ * AL5 An ingress port belongs to one service. Nodes are attached to the ingress network only while such a port,
+ *     or the lease of a standby, exists.
  * AL6 In an exhausted network, a replacement reuses its slot's address. An unschedulable task yields its addresses to
  *     owners that can use them, and returns to NEW.
  * AL7 A service gets its fixed address as soon as that is free, and has another virtual IP until then.

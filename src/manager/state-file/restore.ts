@@ -167,6 +167,9 @@ function makeOnlyManager(tx: Transaction, { nodeId, raftId, addr, certificate }:
 async function markHomesUnverified(view: View, writer: Writer): Promise<void> {
   for (const row of [...view.table("volume").all()])
     await writer.update((tx) => tx.put("volume", { ...row, isUnverified: true, move: undefined, successor: "" }));
+  // A home may have been released from its lease since the backup.
+  for (const row of [...view.table("standby").all()].filter(({ lease }) => lease))
+    await writer.update((tx) => tx.put("standby", { ...row, lease: undefined }));
 }
 
 /** The restored manager takes over a former node's id, but not the layers on its disk. */

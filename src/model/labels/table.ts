@@ -31,7 +31,7 @@ export { previewHostNetwork } from "./previews.ts";
 export { restorePointLabel } from "./restore-point.ts";
 export * from "./site-rules.ts";
 export * from "./sites.ts";
-export { formerPointsKeptMs, snapshotsLabel } from "./snapshots.ts";
+export { failoverManagersMin, formerPointsKeptMs, snapshotsLabel } from "./snapshots.ts";
 export { backupUnsaved } from "./unsaved.ts";
 
 export const skepLabels: readonly SkepLabel<unknown>[] = [

@@ -16,6 +16,7 @@ export const nodeRequests = {
   countTraffic: { answer: "traffic" },
   eraseStack: { answer: "stackErased", feature: "erasesStacks" },
   findImage: { answer: "imageFound" },
+  lease: { answer: "lease", feature: "keepsStandbys" },
   listContainers: { answer: "containers", feature: "listsContainers" },
   listCopies: { answer: "copies" },
   listDiskUsers: { answer: "diskUsers", feature: "listsDiskUsers" },

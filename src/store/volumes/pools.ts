@@ -33,6 +33,8 @@ export interface PoolPlan {
   readonly obstacle: string | undefined;
   /** A service of its group asks for a copy on another node. */
   readonly wantsStandby: boolean;
+  /** One also asks that this copy takes over by itself. */
+  readonly wantsFailover: boolean;
 }
 
 /** Plans the data that is in a pool, or belongs in one. It reads every service. */
@@ -45,6 +47,7 @@ export function poolPlansOf(view: View): readonly PoolPlan[] {
     const [family] = services.flatMap((each) => poolOfService(view, each) ?? []).sort();
     const wanted = family && poolAmong(members, family);
     const wantsStandby = services.some((each) => labelledWith(view, each, hasStandbyLabel).length > 0);
+    const wantsFailover = services.some((each) => labelledWith(view, each, hasFailoverLabel).length > 0);
     return members.flatMap((row) => {
       if (wanted === undefined && row.pool === undefined) return [];
       const writers = writersOf(row);
@@ -55,7 +58,7 @@ export function poolPlansOf(view: View): readonly PoolPlan[] {
         dataUsesOf(spec).some(({ id, mount }) => id === row.id && isKeptMount(mount)),
       );
       const obstacle = pool && isUnnamed ? "it is an anonymous volume: mount it by its name" : undefined;
-      return { row, group, writers, pool, obstacle, wantsStandby };
+      return { row, group, writers, pool, obstacle, wantsStandby, wantsFailover };
     });
   });
 }
@@ -87,6 +90,10 @@ export function hasPoolLabel(spec: ServiceSpec): boolean {
 
 export function hasStandbyLabel(spec: ServiceSpec): boolean {
   return hasPoolLabel(spec) && snapshotsLabel.of(spec) !== "local";
+}
+
+export function hasFailoverLabel(spec: ServiceSpec): boolean {
+  return snapshotsLabel.of(spec) === "failover";
 }
 
 /** A node may have several pools of a stack. Data joins the one that the rest of its group is in. */

@@ -1,11 +1,12 @@
 // Looks up and changes the rows of standbys. Pure.
 
 import type { ServiceSpec } from "../../gen/skep/v1/specs.ts";
-import type { Standby } from "../../gen/skep/v1/standby.ts";
+import type { Lease, Standby } from "../../gen/skep/v1/standby.ts";
 import type { Volume } from "../../gen/skep/v1/volume.ts";
-import { isGlobal } from "../../model/index.ts";
+import { deepEqual, isDesiredManager, isGlobal } from "../../model/index.ts";
 import { groupServicesOf } from "../groups/members.ts";
 import { specOf } from "../joins.ts";
+import { anyManager } from "../schema.ts";
 import type { View } from "../view.ts";
 import { dataUserForSpec, homedVolumesOf, slotsWithData } from "./homes.ts";
 import { possibleUsersOf } from "./users.ts";
@@ -34,4 +35,15 @@ export function withNodes(row: Standby, next: Partial<Pick<Standby, "home" | "po
   const { home, nodeId } = { ...row, ...next };
   const former = [...new Set([...row.former, row.home, row.nodeId])].filter((id) => !["", home, nodeId].includes(id));
   return { ...row, ...next, former, isComplete: false, fault: "" };
+}
+
+/** The managers that the swarm has and keeps. A failover needs three. */
+export function managerCount(view: View): number {
+  return [...view.table("node").by("manager", anyManager)].filter((node) => node.manager && isDesiredManager(node))
+    .length;
+}
+
+/** Whether the lease is for the row's present nodes and data. */
+export function leaseCovers(lease: Lease, { home, nodeId, epoch, volumes }: Standby): boolean {
+  return lease.home === home && lease.witness === nodeId && lease.epoch === epoch && deepEqual(lease.volumes, volumes);
 }

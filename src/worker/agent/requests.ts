@@ -1,6 +1,7 @@
 // The handler for each request of the leader. model/nodes/requests.ts lists the requests.
 
 import type { Latency, LatencyRequest, NodePath } from "../../gen/skep/v1/dispatcher.ts";
+import { LeaseReport } from "../../gen/skep/v1/lease.ts";
 import {
   type AnswerOf,
   type LocalUsageCopy,
@@ -19,6 +20,7 @@ import { type SitesModules } from "../sites/sites.ts";
 import { listContainers, listLayers, signalTasks, type TaskRequestModules } from "../tasks/requests.ts";
 import { type CountModules, countTraffic } from "../traffic/count.ts";
 import { listCopies } from "../volumes/copies.ts";
+import type { Leases } from "../volumes/lease/leases.ts";
 import { pruneVolumes } from "../volumes/remove.ts";
 import type { OpenPipe } from "../volumes/transfer/files.ts";
 import type { TransferJobs } from "../volumes/transfer/jobs.ts";
@@ -41,6 +43,7 @@ type Modules = Parameters<typeof listCopies>[1] &
   TaskRequestModules &
   Pick<SitesModules, "proxy"> & {
     readonly usageCopy?: () => LocalUsageCopy | undefined;
+    readonly leases?: Leases | undefined;
     readonly retainedLogs?: RetainedLogs | undefined;
     readonly paths?: () => readonly NodePath[];
     readonly latency?: (request: LatencyRequest, signal: AbortSignal) => Promise<Latency | undefined>;
@@ -67,6 +70,9 @@ export function requestHandlers(
     countTraffic: once(countTraffic),
     eraseStack: once(eraseStack),
     findImage: once(findImage),
+    lease: once(async (order, { leases }) => {
+      return leases?.answer(order) ?? LeaseReport.fromPartial({ number: order.number, error: "its node has no pools" });
+    }),
     listContainers: once(listContainers),
     listCopies: once(listCopies),
     listDiskUsers: once(listDiskUsers),

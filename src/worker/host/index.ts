@@ -8,6 +8,7 @@ export {
 } from "../project-files/host/copies.ts";
 export { HostSyncedDirectories } from "../project-files/host/directories.ts";
 export { Haproxy } from "../sites/host/haproxy.ts";
+export { HostLeaseGuard } from "../volumes/lease/host/link.ts";
 export { HostPools } from "../volumes/pools/host/pools.ts";
 export { HostPauseGuard } from "../volumes/transfer/host/pause-guard.ts";
 export { HostVolumeFiles } from "../volumes/transfer/host/volume-files.ts";

@@ -7,6 +7,7 @@ import { mkdir, rm } from "node:fs/promises";
 import { Level } from "level";
 import { isRecord, type Log, messageOf, SwarmError } from "../../base/index.ts";
 import { MigrationState, NetworkHead, TaskAssignment } from "../../gen/skep/v1/dispatcher.ts";
+import type { Hold } from "../../gen/skep/v1/lease.ts";
 import { TaskState, TaskStatus } from "../../gen/skep/v1/objects.ts";
 import {
   type ContainerMemo,
@@ -81,6 +82,7 @@ export class LevelState implements LocalState {
     const boot = await this.#db.get("boot");
     const migration = await this.#db.get("move");
     const deletions = await this.#db.get("deletions");
+    const leases = await this.#db.get("leases");
     const tasks = assignments.map((assignment) => ({
       assignment,
       status: statuses.get(assignment.id),
@@ -97,6 +99,7 @@ export class LevelState implements LocalState {
       networks,
       ...(migration && { migration: MigrationState.decode(migration) }),
       ...(deletions && { deletions: JSON.parse(decodeText(deletions)) as Deletions }),
+      ...(leases && { leases: JSON.parse(decodeText(leases)) as readonly Hold[] }),
       ...((await this.#mark.isSet()) && { isOutdated: true }),
     };
   }
@@ -196,6 +199,8 @@ function toOperations(change: LocalChange): Operation[] {
       return [put("boot", encodeText(change.bootId))];
     case "deletions":
       return [put("deletions", encodeText(JSON.stringify(change.deletions)))];
+    case "leases":
+      return [put("leases", encodeText(JSON.stringify(change.leases)))];
     case "migration":
       return [
         change.migration ? put("move", MigrationState.encode(change.migration).finish()) : { type: "del", key: "move" },

@@ -18,6 +18,8 @@ export const uplinkSubnet = `169.254.202.0/${uplinkPrefix}`;
 export const proxyUser = 65_529;
 /** The port of the name server. Containers ask port 53 of their gateway, and the firewall redirects that. */
 export const namePort = 5300;
+/** The UDP port at which the guards of the leases reach each other. */
+export const leasePort = 5301;
 
 /**
  * The MAC address of the uplink and of the VXLAN devices. udev replaces an address that the kernel chose, a moment after

@@ -12,6 +12,7 @@ import { healthReportStep } from "./health-report.ts";
 import { hooksStep } from "./hooks.ts";
 import { hostPortsStep } from "./host-ports.ts";
 import { lateAddressStep } from "./late-address.ts";
+import { leaseStep } from "./lease.ts";
 import { localRestartStep } from "./local-restart.ts";
 import { macAddressesStep } from "./mac-addresses.ts";
 import { manualStopStep } from "./manual-stop.ts";
@@ -87,6 +88,7 @@ export const taskSteps: readonly MakeTaskStep[] = [
   healthReportStep,
   oomKillsStep,
   successorPullStep,
+  leaseStep,
   failedLogsStep,
   retainedLogsStep,
 ];

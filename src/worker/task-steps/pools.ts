@@ -32,7 +32,7 @@ export const poolEntryStep: MakeTaskStep = (task, modules) => {
   };
 };
 
-function sourcesOf(...[{ assignment }, { node }]: Parameters<MakeTaskStep>): readonly string[] {
+export function sourcesOf(...[{ assignment }, { node }]: Parameters<MakeTaskStep>): readonly string[] {
   const mounts = assignment.spec?.container?.mounts ?? [];
   return mounts.flatMap(({ source }) => expandSource(source, templateFacts(assignment, node())) || []);
 }

@@ -34,7 +34,7 @@ export interface TaskStep {
   /** Asked about a container that an earlier daemon started. True: it is restarted, and no end is reported. */
   needsRestart?(container: Container): boolean;
   /** With a cause, the running container is stopped, no end is reported, and it starts again when `guardStart` lets it. */
-  mustStop?(): "backup" | "owner" | false;
+  mustStop?(): "backup" | "owner" | "shutdown" | false;
   /** Runs before the container is stopped for good. */
   beforeStop?(cause: "unhealthy" | "unwanted", signal: AbortSignal): Promise<void>;
   /** The container of a wanted task has exited with an error. Returns a cause that the exit code does not show. */

@@ -267,6 +267,7 @@ export class TaskActions {
     const cause = this.#steps.map((step) => step.mustStop?.()).find(Boolean);
     if (cause === "owner") this.#modules.log.info("stopping sidecar with its owner", { task: this.#task.name });
     else if (cause === "backup") this.#modules.log.info("stopping task for a backup", { task: this.#task.name });
+    else if (cause === "shutdown") this.#modules.log.info("stopping task for a shutdown", { task: this.#task.name });
     else this.#modules.log.info("restarting task with the new API socket", { task: this.#task.name });
     this.#task.markInterrupted();
     await stopOnce(this.#task, this.#modules.clock, signal);

@@ -20,6 +20,7 @@ import type { ProbeResult, RunProbe } from "../probe/probe.ts";
 import type { ProjectFiles } from "../project-files/project-files.ts";
 import { type ContainerMemo } from "../state.ts";
 import type { AnonymousKeeper } from "../volumes/anonymous/keeper.ts";
+import type { Leases } from "../volumes/lease/leases.ts";
 import type { PoolMover } from "../volumes/pools/mover.ts";
 import type { QuiescedVolumes } from "../volumes/quiesced.ts";
 import type { RequiredDataModules } from "../volumes/required-data.ts";
@@ -77,6 +78,7 @@ export interface TaskModules extends RemovalModules, Omit<RequiredDataModules, "
   /** Undefined: the engine's volumes are out of reach. */
   readonly anonymous?: AnonymousKeeper | undefined;
   readonly poolMover?: PoolMover | undefined;
+  readonly leases?: Leases | undefined;
   readonly gate: WriteGate;
   readonly quiesced: QuiescedVolumes;
   /** Creates and starts. Their bound suits the engine. */

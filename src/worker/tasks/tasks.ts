@@ -92,6 +92,7 @@ export interface TasksModules extends Environment {
   readonly projectFiles?: TaskModules["projectFiles"];
   readonly marks?: TaskModules["marks"];
   readonly poolMover?: TaskModules["poolMover"];
+  readonly leases?: TaskModules["leases"];
   readonly anonymous?: TaskModules["anonymous"];
   readonly apiSocket?: TaskModules["apiSocket"];
   readonly roleSockets?: TaskModules["roleSockets"];
@@ -324,6 +325,7 @@ export class Tasks {
       projectFiles: this.#modules.projectFiles,
       marks: this.#modules.marks,
       poolMover: this.#modules.poolMover,
+      leases: this.#modules.leases,
       joining,
       deriveMacs: this.#modules.deriveMacs,
       publishPorts: this.#modules.publishPorts,

@@ -35,6 +35,7 @@ describe("the package that npm pack makes", () => {
         "dist/THIRD-PARTY-NOTICES.txt",
         "dist/cli.js",
         "dist/daemon.js",
+        "dist/lease.cjs",
         "dist/names.cjs",
       ],
       ...["package.json", ...readdirSync("packaging").map((name) => `packaging/${name}`)],

@@ -13,6 +13,7 @@ const inputs = [
   "bin",
   "dist/cli.js",
   "dist/daemon.js",
+  "dist/lease.cjs",
   "dist/names.cjs",
   "dist/ui",
   "packaging",

@@ -22,6 +22,7 @@ import {
 } from "../../../src/worker/index.ts";
 import type { RebootRequest } from "../../../src/worker/reboot-watch.ts";
 import type { SimDisk } from "../disk.ts";
+import type { SimLeaseGuard } from "../lease-guard.ts";
 import { OwnClock } from "../own-clock.ts";
 import type { SimPools } from "../pools.ts";
 import { SimProgram } from "../program.ts";
@@ -75,6 +76,8 @@ export class SimHost {
   files: HostFiles | undefined;
   /** A daemon has pools only if this is set when it starts. */
   pools: SimPools | undefined;
+  /** A daemon can hold leases only if this is set when it starts. */
+  leaseGuard: SimLeaseGuard | undefined;
   /** Replaces some of the ways in which the next daemon changes volumes. */
   volumeFiles: Partial<VolumeFiles> = {};
   /** Present: the host reports missing data as a loss, even without a simulated volume disk. */
@@ -334,6 +337,7 @@ export class SimHost {
     if (!daemon) return;
     this.disturb();
     if (reason === "leaving") await daemon.worker.prepareShutdown();
+    this.disturb();
     await daemon.worker[reason]();
     await this.#modules.onDaemon?.("stopping");
     daemon.controller.abort(new Error("the daemon was told to stop"));
@@ -353,6 +357,7 @@ export class SimHost {
     this.engine.crash();
     this.#killContainers();
     this.kernel.forget();
+    this.leaseGuard?.powerOff();
   }
 
   /** The machine boots: the engine first, then the daemon. */
@@ -446,6 +451,7 @@ export class SimHost {
         ...(this.files && { files: this.files }),
         ...(this.marks && { marks: this.marks }),
         ...(this.pools && { pools: this.pools.seenBy(program) }),
+        ...(this.leaseGuard && { leaseGuard: this.leaseGuard.seenBy(program) }),
         ...this.projectFiles,
         ...(this.logDisk && { logDirectory: { disk: this.logDisk, path: "logs" } }),
         ...(this.logDisk && { retainedLogDirectory: { disk: this.logDisk.mount(), path: "retained" } }),

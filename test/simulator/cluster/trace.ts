@@ -106,6 +106,8 @@ function agentText(message: AgentMessageBody): string | undefined {
       return undefined;
     case "stackErased":
       return `${message.value.data.length} volumes and directories of an erased stack`;
+    case "lease":
+      return `holds ${message.value.holds.length} leases, witnesses ${message.value.witnessed.length}`;
     case "containers":
       return `containers of ${message.value.serviceIds.length} services`;
     case "diskUsers":
@@ -173,6 +175,8 @@ function managerText(message: ManagerMessageBody): string | undefined {
       return undefined;
     case "eraseStack":
       return `erase ${message.value.stack}`;
+    case "lease":
+      return `hold ${message.value.holds.length} leases, witness ${message.value.witnessed.length}`;
     case "listContainers":
       return `list the containers of ${message.value.stack}`;
     case "listDiskUsers":

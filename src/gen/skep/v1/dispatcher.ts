@@ -11,6 +11,7 @@ import { Duration } from "../../google/protobuf/duration.ts";
 import { CopiesAnswer, CopiesRequest } from "./copies.ts";
 import { EraseAnswer, EraseRequest } from "./erasure.ts";
 import { ExecOffer } from "./exec.ts";
+import { LeaseOrder, LeaseReport } from "./lease.ts";
 import { LogSubscriptions } from "./logs.ts";
 import {
   AttachmentRefusal,
@@ -123,6 +124,7 @@ export interface AgentMessage {
     | { readonly $case: "diskUsers"; readonly value: DiskUsersAnswer }
     | { readonly $case: "usageCopied"; readonly value: UsageCopyAnswer }
     | { readonly $case: "containers"; readonly value: ContainersAnswer }
+    | { readonly $case: "lease"; readonly value: LeaseReport }
     | { readonly $case: "stackErased"; readonly value: EraseAnswer }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
@@ -419,6 +421,7 @@ export interface ManagerMessage {
     | { readonly $case: "listDiskUsers"; readonly value: DiskUsersRequest }
     | { readonly $case: "copyUsage"; readonly value: UsageCopyRequest }
     | { readonly $case: "listContainers"; readonly value: ContainersRequest }
+    | { readonly $case: "lease"; readonly value: LeaseOrder }
     | { readonly $case: "eraseStack"; readonly value: EraseRequest }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
@@ -1273,6 +1276,9 @@ export const AgentMessage = {
       case "containers":
         ContainersAnswer.encode(message.message.value, writer.uint32(11362).fork()).ldelim();
         break;
+      case "lease":
+        LeaseReport.encode(message.message.value, writer.uint32(12162).fork()).ldelim();
+        break;
       case "stackErased":
         EraseAnswer.encode(message.message.value, writer.uint32(11866).fork()).ldelim();
         break;
@@ -1477,6 +1483,13 @@ export const AgentMessage = {
 
           message.message = { $case: "containers", value: ContainersAnswer.decode(reader, reader.uint32()) };
           continue;
+        case 1520:
+          if (tag !== 12162) {
+            break;
+          }
+
+          message.message = { $case: "lease", value: LeaseReport.decode(reader, reader.uint32()) };
+          continue;
         case 1483:
           if (tag !== 11866) {
             break;
@@ -1605,6 +1618,9 @@ export const AgentMessage = {
       object.message?.$case === "containers" && object.message?.value !== undefined && object.message?.value !== null
     ) {
       message.message = { $case: "containers", value: ContainersAnswer.fromPartial(object.message.value) };
+    }
+    if (object.message?.$case === "lease" && object.message?.value !== undefined && object.message?.value !== null) {
+      message.message = { $case: "lease", value: LeaseReport.fromPartial(object.message.value) };
     }
     if (
       object.message?.$case === "stackErased" && object.message?.value !== undefined && object.message?.value !== null
@@ -3783,6 +3799,9 @@ export const ManagerMessage = {
       case "listContainers":
         ContainersRequest.encode(message.message.value, writer.uint32(11362).fork()).ldelim();
         break;
+      case "lease":
+        LeaseOrder.encode(message.message.value, writer.uint32(12162).fork()).ldelim();
+        break;
       case "eraseStack":
         EraseRequest.encode(message.message.value, writer.uint32(11866).fork()).ldelim();
         break;
@@ -3994,6 +4013,13 @@ export const ManagerMessage = {
 
           message.message = { $case: "listContainers", value: ContainersRequest.decode(reader, reader.uint32()) };
           continue;
+        case 1520:
+          if (tag !== 12162) {
+            break;
+          }
+
+          message.message = { $case: "lease", value: LeaseOrder.decode(reader, reader.uint32()) };
+          continue;
         case 1483:
           if (tag !== 11866) {
             break;
@@ -4137,6 +4163,9 @@ export const ManagerMessage = {
       object.message?.value !== null
     ) {
       message.message = { $case: "listContainers", value: ContainersRequest.fromPartial(object.message.value) };
+    }
+    if (object.message?.$case === "lease" && object.message?.value !== undefined && object.message?.value !== null) {
+      message.message = { $case: "lease", value: LeaseOrder.fromPartial(object.message.value) };
     }
     if (
       object.message?.$case === "eraseStack" && object.message?.value !== undefined && object.message?.value !== null

@@ -242,7 +242,11 @@ export interface NodeDescription {
     | undefined;
   /** When this daemon last deleted history to free disk space. The leader records each new time in the journal. */
   readonly logsDeletedAt?: Timestamp | undefined;
-  readonly usageDeletedAt?: Timestamp | undefined;
+  readonly usageDeletedAt?:
+    | Timestamp
+    | undefined;
+  /** It holds or witnesses a lease of lease.proto. */
+  readonly hasLeases?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1956,6 +1960,7 @@ function createBaseNodeDescription(): NodeDescription {
     instanceId: undefined,
     logsDeletedAt: undefined,
     usageDeletedAt: undefined,
+    hasLeases: undefined,
   };
 }
 
@@ -2008,6 +2013,9 @@ export const NodeDescription = {
     }
     if (message.usageDeletedAt !== undefined) {
       Timestamp.encode(message.usageDeletedAt, writer.uint32(11530).fork()).ldelim();
+    }
+    if (message.hasLeases !== undefined) {
+      writer.uint32(12160).bool(message.hasLeases);
     }
     writeUnknown(message, writer);
     return writer;
@@ -2132,6 +2140,13 @@ export const NodeDescription = {
 
           message.usageDeletedAt = Timestamp.decode(reader, reader.uint32());
           continue;
+        case 1520:
+          if (tag !== 12160) {
+            break;
+          }
+
+          message.hasLeases = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2181,6 +2196,7 @@ export const NodeDescription = {
     message.usageDeletedAt = (object.usageDeletedAt !== undefined && object.usageDeletedAt !== null)
       ? Timestamp.fromPartial(object.usageDeletedAt)
       : undefined;
+    message.hasLeases = object.hasLeases ?? undefined;
     return message;
   },
 };

@@ -11,6 +11,22 @@ import { Meta } from "./objects.ts";
 
 export const protobufPackage = "skep.v1";
 
+export const LeaseState = {
+  /** OFFERED - It is renewed, but the standby must not take over. */
+  OFFERED: 0,
+  /** HELD - The home enforces it. */
+  HELD: 1,
+  REVOKED: 2,
+} as const;
+
+export type LeaseState = typeof LeaseState[keyof typeof LeaseState];
+
+export namespace LeaseState {
+  export type OFFERED = typeof LeaseState.OFFERED;
+  export type HELD = typeof LeaseState.HELD;
+  export type REVOKED = typeof LeaseState.REVOKED;
+}
+
 /** One pool that has or needs a standby. A cycle that succeeds like the one before it changes nothing here. */
 export interface Standby {
   /** Both nodes store it with their snapshots. It stays when the two change roles. */
@@ -33,6 +49,24 @@ export interface Standby {
   readonly volumes: readonly string[];
   /** Why no node is eligible, or why the last cycles have failed. */
   readonly fault: string;
+  /** Present: the home runs its tasks under this lease, or is about to. */
+  readonly lease:
+    | Lease
+    | undefined;
+  /** What keeps `skep.snapshots=failover` from working, in words that follow the name of the data. */
+  readonly failoverFault: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** It counts only while the row has these nodes, this epoch and these volumes. */
+export interface Lease {
+  /** Random, and known only to the two nodes and the managers. */
+  readonly key: string;
+  readonly state: LeaseState;
+  readonly home: string;
+  readonly witness: string;
+  readonly epoch: number;
+  readonly volumes: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -48,6 +82,8 @@ function createBaseStandby(): Standby {
     former: [],
     volumes: [],
     fault: "",
+    lease: undefined,
+    failoverFault: "",
   };
 }
 
@@ -82,6 +118,12 @@ export const Standby = {
     }
     if (message.fault !== "") {
       writer.uint32(82).string(message.fault);
+    }
+    if (message.lease !== undefined) {
+      Lease.encode(message.lease, writer.uint32(162).fork()).ldelim();
+    }
+    if (message.failoverFault !== "") {
+      writer.uint32(170).string(message.failoverFault);
     }
     writeUnknown(message, writer);
     return writer;
@@ -164,6 +206,20 @@ export const Standby = {
 
           message.fault = reader.string();
           continue;
+        case 20:
+          if (tag !== 162) {
+            break;
+          }
+
+          message.lease = Lease.decode(reader, reader.uint32());
+          continue;
+        case 21:
+          if (tag !== 170) {
+            break;
+          }
+
+          message.failoverFault = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -189,6 +245,110 @@ export const Standby = {
     message.former = object.former?.map((e) => e) || [];
     message.volumes = object.volumes?.map((e) => e) || [];
     message.fault = object.fault ?? "";
+    message.lease = (object.lease !== undefined && object.lease !== null) ? Lease.fromPartial(object.lease) : undefined;
+    message.failoverFault = object.failoverFault ?? "";
+    return message;
+  },
+};
+
+function createBaseLease(): Lease {
+  return { key: "", state: 0, home: "", witness: "", epoch: 0, volumes: [] };
+}
+
+export const Lease = {
+  encode(message: Lease, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.state !== 0) {
+      writer.uint32(16).int32(message.state);
+    }
+    if (message.home !== "") {
+      writer.uint32(26).string(message.home);
+    }
+    if (message.witness !== "") {
+      writer.uint32(34).string(message.witness);
+    }
+    if (message.epoch !== 0) {
+      writer.uint32(40).uint64(message.epoch);
+    }
+    for (const v of message.volumes) {
+      writer.uint32(50).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): Lease {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseLease() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.key = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.state = reader.int32() as any;
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.home = reader.string();
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.witness = reader.string();
+          continue;
+        case 5:
+          if (tag !== 40) {
+            break;
+          }
+
+          message.epoch = longToNumber(reader.uint64() as Long);
+          continue;
+        case 6:
+          if (tag !== 50) {
+            break;
+          }
+
+          message.volumes.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<Lease>): Lease {
+    return Lease.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<Lease>): Lease {
+    const message = createBaseLease() as any;
+    copyUnknown(object, message);
+    message.key = object.key ?? "";
+    message.state = object.state ?? 0;
+    message.home = object.home ?? "";
+    message.witness = object.witness ?? "";
+    message.epoch = object.epoch ?? 0;
+    message.volumes = object.volumes?.map((e) => e) || [];
     return message;
   },
 };

@@ -8,6 +8,7 @@ import {
   dataName,
   dataPolicy,
   dataUsesOf,
+  failoverManagersMin,
   formerPointsKeptMs,
   groupKeyOf,
   hasOneSlot,
@@ -21,7 +22,16 @@ import {
   snapshotsLabel,
   writtenDataOf,
 } from "../../../model/index.ts";
-import { allowsNode, hasFirmHome, hasPoolLabel, isInPool, specOf, type View } from "../../../store/index.ts";
+import {
+  allowsNode,
+  hasFailoverLabel,
+  hasFirmHome,
+  hasPoolLabel,
+  isInPool,
+  managerCount,
+  specOf,
+  type View,
+} from "../../../store/index.ts";
 import type { NodeFacts } from "./facts.ts";
 
 const withoutLabel = `remove the label ${snapshotsLabel.name}`;
@@ -34,6 +44,7 @@ export function poolFindings(view: View, change: DataChange, facts: NodeFacts): 
   const wanted = pooledData([...after, ...staying]);
   const added = [...wanted].filter(([id]) => !known.has(id) && !view.table("volume").get(id)?.pool?.nodeId);
   return [
+    ...tooFewManagers(view, change),
     ...hiddenLinks(
       view,
       change,
@@ -47,6 +58,18 @@ export function poolFindings(view: View, change: DataChange, facts: NodeFacts): 
     ]),
     ...[...known].flatMap(([id, spec]) => (wanted.has(id) ? [] : departure(view, id, spec, after))),
   ].filter((finding, at, all) => all.findIndex(({ text }) => text === finding.text) === at);
+}
+
+/** A service that has the label keeps it in a swarm that has shrunk. A problem then says that it has no effect. */
+function tooFewManagers(view: View, { before, after }: DataChange): readonly ChangeFinding[] {
+  const known = new Set(before.filter(hasFailoverLabel).map(nameOf));
+  const added = after.filter((spec) => hasFailoverLabel(spec) && !known.has(nameOf(spec))).map(nameOf);
+  const count = added.length > 0 ? managerCount(view) : failoverManagersMin;
+  return (count < failoverManagersMin ? added : []).map((service) => ({
+    service,
+    text: `${snapshotsLabel.name}=failover of ${service} needs three managers, but the swarm has ${count}`,
+    remedies: ["add managers", `use ${snapshotsLabel.name}=standby`],
+  }));
 }
 
 /** The data of the labelled services, of their groups, and of the services that write any of it, each with a writer. */

@@ -46,16 +46,18 @@ export const volumeKinds = {
     find: (record) => volumeFinding(record, "anonymous volume", "failure", undefined),
   },
   "volume-standby": {
-    about: "A standby has missed three cycles, lacks an image, or has no node on which its tasks could run.",
+    about:
+      "A standby has missed three cycles, lacks an image, has no node on which its tasks could run, or would not take over by itself.",
     find({ Name, Home }, { view }) {
       const row = view.table("volume").get(Name);
-      const { fault, volumes = [], nodeId } = (row && standbyOf(view, row)) ?? {};
+      const { fault, failoverFault, volumes = [], nodeId } = (row && standbyOf(view, row)) ?? {};
       // A pool has one such problem, and a lost home has its own.
-      if (!fault || volumes[0] !== Name || Home?.State !== "ready") return undefined;
+      if (!(fault || failoverFault) || volumes[0] !== Name || Home?.State !== "ready") return undefined;
       const subject = `The ${dataName(Name)} on ${Home.Hostname}${volumes.length > 1 ? ", with the rest of its pool," : ""}`;
       const state = nodeId ? `cannot rely on its standby ${nodeNameById(view, nodeId)}` : "has no standby";
       const remedy = "remove the cause or add a node, and Skep tries again";
-      return { severity: "warning", message: `${subject} ${state}: ${fault}.`, remedies: [remedy] };
+      const message = fault ? `${subject} ${state}: ${fault}.` : `${subject} ${failoverFault}.`;
+      return { severity: "warning", message, remedies: [remedy] };
     },
   },
   "volume-pool": {

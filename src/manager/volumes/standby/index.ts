@@ -11,5 +11,7 @@
  * Start at loop.ts. rows.ts, choice.ts and next-step.ts are pure, cycles.ts repeats the cycle of one pool, and
  * upkeep.ts changes its row.
  */
+export { groupOf, placementBlocker } from "./choice.ts";
 export { StandbyLoop } from "./loop.ts";
 export { listStandbys, standbyStep } from "./orders.ts";
+export { isInDoubt } from "./rows.ts";

@@ -1,12 +1,13 @@
 // Keeps a row for each pool that asks for a standby, runs the cycles of each row, and records what they achieve.
 
 import { type Environment, newId, SwarmError } from "../../../base/index.ts";
-import type { Standby } from "../../../gen/skep/v1/standby.ts";
+import { LeaseState, type Standby } from "../../../gen/skep/v1/standby.ts";
 import type { StandbySnapshot } from "../../../gen/skep/v1/transfer.ts";
 import { deepEqual } from "../../../model/index.ts";
 import {
   hasStandbyLabel,
   LeaderLoop,
+  leaseCovers,
   mayWrite,
   type RowChange,
   specOf,
@@ -85,12 +86,13 @@ export class StandbyLoop extends LeaderLoop<Modules> {
   }
 
   /** The node that stands by for a volume, and the time since its copy last equalled the home's. */
-  ofVolume(name: string): { readonly nodeId: string; readonly ageMs: number | undefined } | undefined {
+  ofVolume(name: string) {
     const { store, time } = this.modules;
     const volume = store.table("volume").get(name);
     const row = volume && standbyOf(store, volume);
     const atMs = row && this.currentAtMs(row.id);
-    return row && { nodeId: row.nodeId, ageMs: atMs && Math.max(0, time.nowMs - atMs) };
+    const takesOver = row?.lease?.state === LeaseState.HELD && leaseCovers(row.lease, row);
+    return row && { nodeId: row.nodeId, ageMs: atMs && Math.max(0, time.nowMs - atMs), takesOver };
   }
 
   override *rebuild(): Iterable<unknown> {

@@ -5,7 +5,7 @@ import { without } from "../collections.ts";
 import { gatewayTranslations, outboundRule, routingChains } from "../gateway/rules.ts";
 import { type BaseChain, elementsText, tableText } from "../nft.ts";
 import { resetTimeoutSeconds } from "../sysctls.ts";
-import { balancerAddress, balancerUplink, namePort } from "../uplink.ts";
+import { balancerAddress, balancerUplink, leasePort, namePort } from "../uplink.ts";
 import { frontendsText } from "./frontends.ts";
 import { fixedSetTypes, fixedSourceRule, sourceSetNames } from "./sources.ts";
 import type { BalancerRules } from "./tables.ts";
@@ -80,6 +80,7 @@ export const balancerChains: readonly BaseChain[] = [
       reusedPortRule,
       "ct direction reply accept",
       `ct status dnat ip daddr ${balancerAddress} th dport ${namePort} accept`,
+      `udp dport ${leasePort} accept`,
       "meta l4proto tcp reject with tcp reset",
       "meta l4proto != icmp reject",
     ],

@@ -224,6 +224,8 @@ const owners: Readonly<
       home: ["mover", "control"],
       pool: ["mover", "control"],
       epoch: ["mover", "control"],
+      lease: ["mover", "control"],
+      failoverFault: ["mover"],
       nodeId: ["mover", "control"],
       isComplete: ["mover", "control"],
       former: ["mover", "control"],
