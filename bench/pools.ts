@@ -98,7 +98,7 @@ async function measureProjects(hosts: Hosts): Promise<void> {
       const said = await timed("backup with 1% changed, s", project.name, host, () => backUp(project));
       note("the same, CPU s", project.name, cpuSeconds);
       const [, amount, unit] = /paused for ([\d.]+) ?(m?s)/.exec(said) ?? [];
-      note("pause, s", project.name, Number(amount) / (unit === "ms" ? 1_000 : 1));
+      note("pause, s", project.name, Number(amount ?? 0) / (unit === "ms" ? 1_000 : 1));
     }
     await timed("backup with 1% changed, s", "restic", host, () => restic("backup", disk.volumePath));
     note("the same, CPU s", "restic", cpuSeconds);
