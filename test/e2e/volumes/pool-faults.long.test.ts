@@ -39,6 +39,12 @@ onRealHosts(
       expect(stdout).toMatch(/^in \d\d\nout \d\d\nrestore \d+\nremove \d+\n$/);
     });
 
+    test.concurrent("data can be removed while it moves out of its pool", async () => {
+      const host = hosts.host(1);
+      const script = [process.execPath, resolve("test/e2e/support/pool-removal.ts"), `${host.directory}/removal`];
+      expect((await host.exec(script, { timeoutMs: 460_000 })).stdout).toBe("removed\n");
+    });
+
     /** Writes from a task, as fast as it can. */
     const burst = (shop: PooledProject, name: string, mebibytes: number, flags = "conv=fsync") =>
       shop.skep(`compose exec -T app dd if=/dev/zero of=/d/${name} bs=1M count=${mebibytes} ${flags}`);

@@ -27,7 +27,7 @@ import { mountsBelow } from "../../file-systems.ts";
 import { promoteInPool } from "../../promotion/host/live.ts";
 import { hostStandbys } from "../../standby/host/pools.ts";
 import { nameForMembers, type StandbyPools } from "../../standby/snapshots.ts";
-import type { StepResult, VolumeFiles } from "../../transfer/files.ts";
+import type { Step, StepResult, VolumeFiles } from "../../transfer/files.ts";
 import { inside } from "../../transfer/host/jail.ts";
 import { measure } from "../../transfer/host/listing.ts";
 import { absent, flush, readNote } from "../../transfer/host/notes.ts";
@@ -53,6 +53,8 @@ interface Transfer {
   /** The pass that the copy of a move has. */
   base?: string;
   staged?: TreeSize;
+  /** Ends the pass that is under way, and waits for its programs. */
+  stop?(): Promise<unknown>;
 }
 
 export class HostPools implements Pools {
@@ -340,7 +342,7 @@ export class HostPools implements Pools {
 
   #whileUnlinked<T>(id: string, remove: () => Promise<T>): Promise<T> {
     return this.#locked(id, async () => {
-      this.#transfers.delete(id);
+      await this.#endTransfer(id);
       // The user may be removing a volume whose pool is broken, or whose path has other files.
       const isSettled = await this.#settle(id).then(
         () => true,
@@ -360,7 +362,7 @@ export class HostPools implements Pools {
 
   async erase(id: string): Promise<void> {
     await this.#locked(id, async () => {
-      this.#transfers.delete(id);
+      await this.#endTransfer(id);
       await this.#settle(id);
       const { pool, member } = this.#find(id) ?? {};
       if (!pool || !member) return;
@@ -416,12 +418,18 @@ export class HostPools implements Pools {
   /** Ends the member's earlier transfer, whose leader is gone, and deletes its copy. */
   #begin(id: string, moveId: string): Promise<Transfer> {
     return this.#locked(id, async () => {
-      this.#transfers.delete(id);
+      await this.#endTransfer(id);
       await this.#settle(id);
       const transfer = { moveId };
       this.#transfers.set(id, transfer);
       return transfer;
     });
+  }
+
+  /** A copy that still fills its directory could not be deleted. */
+  async #endTransfer(id: string): Promise<void> {
+    await this.#transfers.get(id)?.stop?.();
+    this.#transfers.delete(id);
   }
 
   /** One pass of a move, as a backup makes it into its staging copy. The last one compares both trees. */
@@ -446,12 +454,15 @@ export class HostPools implements Pools {
       quiesce,
     });
     const staging = at(join(member.phase === "copying" ? home : side, "_data"));
-    const result = await this.#files.snapshot(
-      at(member.path),
-      staging,
-      { order, signal, pipe: (bytes) => bytes },
-      (work) => work(signal),
-    );
+    const stopped = new AbortController();
+    const own = AbortSignal.any([signal, stopped.signal]);
+    const step: Step = { order, signal: own, pipe: (bytes) => bytes };
+    const passing = this.#files.snapshot(at(member.path), staging, step, (work) => work(own));
+    transfer.stop = () => {
+      stopped.abort(new SwarmError("Aborted", `another operation needs ${dataName(id)}`));
+      return Promise.allSettled([passing]);
+    };
+    const result = await passing;
     transfer.base = pass;
     return result;
   }
