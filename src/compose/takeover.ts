@@ -12,13 +12,13 @@ import { ComposeError } from "./messages.ts";
 import { allQuirks, type Quirk, quirkTexts } from "./quirks.ts";
 
 export interface Takeover {
-  /** One for each cause. They name values and never show them. */
+  /** One for each cause. They say which settings change, and never show their values. */
   readonly warnings: readonly string[];
   /** The variables that change, by the name of their service. */
   readonly variables: ReadonlyMap<string, ReadonlySet<string>>;
 }
 
-/** The values of a service by their names for users, as `variable TOKEN`. */
+/** A service's settings as JSON, by the name that a warning uses, such as `variable TOKEN` or `mount /data`. */
 type Values = ReadonlyMap<string, string>;
 type ValuesByService = ReadonlyMap<string, Values>;
 
@@ -27,7 +27,7 @@ interface Change {
   readonly name: string;
 }
 
-/** `present`: the specs that the Docker CLI may have sent. They refer to networks by name. */
+/** `present`: the specs of the deployed services, which the Docker CLI may have sent. They name their networks. */
 export async function analyzeTakeover(
   project: Project,
   stack: Stack,
@@ -36,6 +36,8 @@ export async function analyzeTakeover(
   const names = new Set(present.map(({ Name }) => Name));
   const readingOf = ({ services }: Stack): ValuesByService =>
     new Map(services.filter(({ name }) => names.has(name)).map(({ name, spec }) => [name, comparableValues(spec)]));
+  // Parses the files again. A quirk is one habit of the Docker CLI, such as ignoring `.env`. Undefined: they are
+  // invalid.
   const readWith = async (
     quirks: readonly Quirk[],
     how: Omit<ReloadOptions, "quirks">,
@@ -63,13 +65,15 @@ export async function analyzeTakeover(
   if (changes.length === 0) return { warnings: [], variables: new Map() };
   // Writing out a range of ports takes most of the time, so it happens only where ports are compared with the swarm.
   const shortensRanges = changes.every(({ name }) => name !== "ports");
+  // Keeps the changes whose deployed value is what the Docker CLI would send. The others are the user's own edits.
   const inheritedOf = async (open: readonly Change[], skipsOverride: boolean): Promise<readonly Change[]> => {
     const read = (quirks: readonly Quirk[]) => readWith(quirks, { shortensRanges, skipsOverride });
     // If the files need `.env`, the user of the Docker CLI has exported its variables.
-    const stock = (await read(allQuirks)) ?? (await read(allQuirks.filter((quirk) => quirk !== "dotenv")));
-    return stock ? open.filter((change) => haveSameValue(swarm, stock, change)) : [];
+    const dockerReading = (await read(allQuirks)) ?? (await read(allQuirks.filter((quirk) => quirk !== "dotenv")));
+    return dockerReading ? open.filter((change) => haveSameValue(swarm, dockerReading, change)) : [];
   };
   const misread = new Set(await inheritedOf(changes, false));
+  // The rest may come from an override file, which Skep loads automatically and the Docker CLI does not.
   const others = changes.filter((change) => !misread.has(change));
   const overridden = project.override !== undefined && others.length > 0 ? await inheritedOf(others, true) : [];
   const warnings = await findCauses([...misread], (quirks) =>
@@ -151,7 +155,7 @@ function portText({
 
 type Entry = readonly [name: string, value: unknown];
 
-/** Leaves out what reaches no container or only adds a name, and what the deploy takes from the swarm. */
+/** Flattens a spec. It skips details such as network aliases, and compares the image as named, without its digest. */
 function comparableValues(given: ServiceSpec): Values {
   const model = toModelSpec({ ...given, EndpointSpec: {} });
   const { Labels, TaskTemplate, Mode, UpdateConfig, RollbackConfig } = encodeServiceSpec(model);

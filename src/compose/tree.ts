@@ -6,14 +6,14 @@ export interface Place {
   readonly line: number;
   /** `services.web.ports[0]` */
   readonly key: string;
-  /** Where an earlier file has more keys of this mapping. */
+  /** For a mapping that was merged from several files: its place in the first of them. */
   readonly base?: Place;
 }
 
 interface Placed {
   readonly place: Place;
   readonly tag?: "!reset" | "!override" | undefined;
-  /** The warning for a value that no request carries. Empty: the user loses nothing, so there is no warning. */
+  /** The warning to print if the deploy ignores this value. Empty: the user loses nothing, so there is no warning. */
   readonly instead?: string;
 }
 
@@ -22,11 +22,11 @@ export interface Scalar extends Placed {
   readonly kind: "scalar";
   readonly value: string | number | boolean | null;
   readonly isUnquoted?: boolean;
-  /** For a path that is printed as it was typed. */
+  /** The absolute form of a path whose `value` stays as the user typed it, for printing. */
   readonly absolute?: string;
   /** For the source of a bind mount: the path before it was made absolute. */
   readonly typed?: string | undefined;
-  /** For the name of a variable: the variables of its file. */
+  /** If the value is the name of an environment variable: looks up the variables that apply to its Compose file. */
   readonly lookup?: (name: string) => string | undefined;
 }
 

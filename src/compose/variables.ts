@@ -7,8 +7,11 @@ import { mapTexts, withKeys } from "./tree.ts";
 
 interface Variable {
   readonly Name: string;
+  /** The `x` of `${NAME:-x}`, which applies if the variable is unset or empty. */
   readonly DefaultValue: string;
+  /** The `x` of `${NAME:+x}`, which applies if the variable is set. */
   readonly PresenceValue: string;
+  /** Whether it appears as `${NAME:?message}`. */
   readonly Required: boolean;
 }
 
@@ -16,11 +19,13 @@ interface Variable {
 export function variablesOf({ merged, allServices, reading }: Project): readonly Variable[] {
   const found = new Map<string, Variable>();
   mapTexts(withKeys(merged, { services: allServices }), (text, place) => {
+    // Matches `$NAME`, `${NAME` with an optional operator such as `:-`, and the escape `$$`, which has no name.
     for (const match of text.matchAll(/\$(?:\$|([A-Za-z_]\w*)|\{([A-Za-z_]\w*)(?::?([-+?]))?)/g)) {
       const [whole, bare, Name = bare, operator] = match;
       if (Name === undefined) continue;
       const from = match.index + whole.length;
       const operand = operator ? text.slice(from, closingBrace(text, from, reading)) : "";
+      // Limits the total work, because nested defaults copy the same text many times.
       reading.budget.spend(place, operand.length);
       const { DefaultValue = "", PresenceValue = "", Required = false } = found.get(Name) ?? {};
       found.set(Name, {
@@ -35,7 +40,7 @@ export function variablesOf({ merged, allServices, reading }: Project): readonly
   return [...found.values()].sort((a, b) => (a.Name < b.Name ? -1 : 1));
 }
 
-/** `NAME=VALUE` for the variables of the shell, and of `.env` or the files in its place. */
+/** `NAME=VALUE` for the variables of the shell, and of `.env` or, if given, the `--env-file` files (`chosenValues`). */
 export async function environmentOf({ reading }: Project, shell: readonly string[]): Promise<readonly string[]> {
   const { chosenValues, directory, files, lookup } = reading;
   const path = resolvePath(directory, ".env");

@@ -56,7 +56,10 @@ export function capabilitiesToUpdate(
   return capabilitiesToCreate([...added], [...dropped]);
 }
 
-/** What a container still has of the capabilities that an update has dropped, and has not added. */
+/**
+ * The capabilities that the container still has although this update's `--cap-drop` names them. For example, dropping
+ * an added CAP_CHOWN only takes it off the added list, and Docker grants it by default.
+ */
 export function keptCapabilities(
   after: Capabilities,
   add: readonly string[],

@@ -154,7 +154,7 @@ export function decodeSwarmSpec(from: Reader | undefined, present?: CurrentSwarm
 
 interface CurrentSwarm {
   readonly stored: ClusterSpec | undefined;
-  /** The level of the stored format. */
+  /** The version of the swarm's stored format, on which the default data policy depends. */
   readonly level?: number | undefined;
   readonly nodes: number;
   /** The user has named the data policy, so it is stored even if it equals the default. */
@@ -171,6 +171,7 @@ function decodeUpdate(from: Reader, { stored, level, nodes, isPolicyExplicit }: 
   const periodMs = heartbeatMsOf(stored, nodes);
   // Other clients send the period back as it was shown. The default must stay unset then, so that it grows with the swarm.
   const isKept = dispatcher.heartbeatPeriod === undefined || millis(dispatcher.heartbeatPeriod) === periodMs;
+  // Undefined if no period is stored.
   const keptPeriod = stored?.dispatcher?.heartbeatPeriod && wallTime(periodMs);
   // An upgraded swarm shows a policy without storing it, and clients send it back.
   const isPolicyEchoed = !isPolicyExplicit && dataPolicy === settingOf("data-policy", { spec: stored, level });

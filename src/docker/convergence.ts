@@ -48,6 +48,7 @@ export interface ServiceFacts {
   readonly changedAtMs: number;
   /** When a task with an older spec last made way for its successor. That is progress, too. */
   readonly handoverAtMs?: number;
+  /** The service is prepared but not started, as during a migration from Docker's swarm mode. */
   readonly isStaged?: boolean;
   /** In a global mode: the nodes that should have a task, whatever its spec is. */
   readonly nodeCount: number;
@@ -98,6 +99,7 @@ export function evaluateConvergence(service: ServiceFacts, nowMs: number): Conve
     : (Replicated?.Replicas ?? ReplicatedJob?.TotalCompletions ?? 1);
   const running = slots.filter(isRunning).length;
   const done = isJob ? slots.filter(hasCompleted).length : running;
+  // A global service that no node fits is not complete, although 0 of 0 tasks run.
   const lacksNodes = isGlobal && total === 0;
   const isComplete = !lacksNodes && (isJob ? done >= total : done === total);
   const isUpdating = update?.State === "updating" || update?.State === "rollback_started";
@@ -107,6 +109,7 @@ export function evaluateConvergence(service: ServiceFacts, nowMs: number): Conve
   const expected = Math.max(1, total, updateTotal);
   const hasEnded = !isComplete && !isUpdating && tasks.every(({ state }) => isTerminal(state));
   const outcome = hasEnded && !restartsForever(spec) ? outcomeOf(spec, slots, expected) : undefined;
+  // The time since the last change of the service, or of a task's state.
   const quietMs = age(latest(isComplete ? slots : tasks));
   // A pull, a start and a running job are progress, because the engine or the user's program bounds them.
   const isActive = ({ state, isPulling = false }: TaskFacts): boolean =>
@@ -142,6 +145,7 @@ export function evaluateConvergence(service: ServiceFacts, nowMs: number): Conve
   };
   const evaluated = status();
   const isUndecided = evaluated.State === "progressing" || evaluated.State === "stalled";
+  // `idleMs` is 0 while a first try is still under way, which is no crash loop.
   const mayBeCrashLoop = isUndecided && !update?.Canary && idleMs > 0;
   const patienceMs = crashLoopMs + (isUpdating ? configuredDelaysMs(spec) : 0);
   const loop = { changedAtMs, nowMs, deadlineMs: nowMs - idleMs + patienceMs };
@@ -191,10 +195,12 @@ export function stateProgress(state: TaskState): number {
 }
 
 const isTerminal = (state: TaskState): boolean => stateProgress(state) > 1;
+/** Whether the task has not been told to stop. The desired state of a job's task is "complete". */
 const isWanted = ({ desired }: TaskFacts): boolean => desired === "complete" || !isTerminal(desired);
 const isRunning = (task: TaskFacts): boolean => task.state === "running" && isWanted(task);
 const hasCompleted = ({ state }: TaskFacts): boolean => state === "complete";
 const hasFailed = ({ state }: TaskFacts): boolean => state === "failed" || state === "rejected";
+/** Whether a task is restarted even after it exits with 0. */
 const repeats = ({ Mode, TaskTemplate }: ServiceSpec): boolean =>
   !hasJobMode({ Mode }) && (TaskTemplate.RestartPolicy?.Condition ?? "any") === "any";
 
@@ -267,10 +273,12 @@ function crashLoopFailureAtMs(
     // The task was moved, or its program did its work and is meant to run again.
     if (last && !hasCrashed(last)) return false;
     const isDelayed = next.notBeforeMs !== undefined || next.desired === "ready";
+    // Without a failed task or a restart delay, nothing shows that the slot keeps failing.
     if (!last && !isDelayed) return false;
-    // The change deserves a try of its own.
+    // This task is older than the service's last change, which may have fixed the cause. So it gets the full time.
     if (next.createdAtMs < changedAtMs) return nowMs > deadlineMs;
-    // The deadline counts from the end of the first try, and the next try takes as long as the last one.
+    // The deadline counts from the end of the first try. So one try's length is added for that try, and one for the
+    // next.
     return Math.max(nowMs, next.notBeforeMs ?? 0) + 2 * (last ? tryMs(last) : 0) > deadlineMs;
   });
   // A pull fails while its task waits out the delay.

@@ -24,7 +24,10 @@ export const ignoredBefore = (since: ApiVersion) => ({ since, isIgnoredBefore: t
 /** The JSON of a field with these options. */
 type Omits<O, Json> = O extends { readonly shown: true } ? Json : Json | undefined;
 
-/** A plain value that is zero when absent. */
+/**
+ * A plain value that is zero when absent. `go` is its type in Docker's source, and `at` its name in the *model*, the
+ * object that Skep stores. `read` decodes it from a request, and `write` encodes it for a response.
+ */
 const plain =
   <Value, Json>(go: string, read: (from: Reader, name: string) => Value, write: (value: Value) => Json | undefined) =>
   <const A extends string, const O extends Options = Options>(at: A, options?: O): Field<A, Value, Omits<O, Json>> => ({

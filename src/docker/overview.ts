@@ -124,7 +124,6 @@ export interface VolumeOverview extends VolumeRecord, WithSeverity {
   readonly Backup?: { readonly Scheduled: boolean; readonly LastAt?: string };
 }
 
-/** The effect of a drain, or of another change, on the tasks of a node. */
 /** The files that a container has written outside its mounts. */
 export interface LeftFiles {
   readonly Service: string;
@@ -133,11 +132,12 @@ export interface LeftFiles {
   readonly Paths: readonly string[];
 }
 
+/** The effect of a drain, or of another change, on the tasks of a node. */
 export interface DrainPlan extends PlannedData {
   /** Only for an admin's drain, and only for Compose projects. */
   readonly LeftFiles?: readonly LeftFiles[];
   readonly Services: readonly DrainedService[];
-  /** Tasks that were not placed on trial. */
+  /** The number of tasks whose placement the plan did not simulate. */
   readonly LeftOut: number;
 }
 

@@ -128,7 +128,10 @@ export function encodeServiceSpec(spec: ServiceModel): ServiceSpec {
   };
 }
 
-/** Notes which update settings a service with a site leaves out, because its defaults are not Docker's. */
+/**
+ * A service with HTTP routes has other defaults than Docker for the update order and the failure action. Decoding
+ * fills in Docker's, so this records which of the two the client left out.
+ */
 function withUnsetMarks(spec: ServiceModel, from: Reader): ServiceModel {
   if (httpRoutes.textIn(spec) === undefined) return spec;
   const marked = (config: ServiceModel["update"], json: Reader | undefined): ServiceModel["update"] =>

@@ -35,7 +35,7 @@ export interface ContainerStatus {
   readonly ExitCode: number;
 }
 
-/** Why a stranded task waits; undefined for any other task. */
+/** The message for a *stranded* task: one that should run, but whose node is down. Undefined for any other task. */
 export function strandedText(row: TaskRow): string | undefined {
   if (roleOf(row) !== "stranded") return undefined;
   if (row.outage?.isDeferred)

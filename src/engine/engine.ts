@@ -187,7 +187,7 @@ export interface Container {
   readonly volumes?: readonly string[];
   /** The ID of the container whose namespaces it joins. */
   readonly ownerId?: string | undefined;
-  /** The least that its log holds once rotation has deleted lines. 0: unknown, or nothing. Absent: it keeps all lines. */
+  /** A log smaller than this has lost no lines to rotation. 0: any log may have. Absent: the log does not rotate. */
   readonly fullLogBytes?: number;
 }
 
@@ -347,7 +347,7 @@ export interface UserQuery {
   readonly user: string;
   /** For the temporary container through which the image's files are read. */
   readonly name: string;
-  /** A container outlives its image's tag. Without one, a missing image is NotFound. */
+  /** Whether the task has a container already. If so, a missing image is no error, because its tag may be gone. */
   readonly hasContainer?: boolean;
 }
 

@@ -50,6 +50,9 @@ const rules: readonly (readonly [TokenKind, RegExp])[] = [
   ["identifier", /[\p{L}_][\p{L}\p{Nd}_]*/uy],
 ];
 
+/**
+ * `{{- ` trims the whitespace before an action, and ` -}}` the whitespace after it. Both are longer than 2 characters.
+ */
 const openDelimiter = /\{\{(?:-[ \t\r\n])?/g;
 const comment = /\/\*[\s\S]*?\*\//y;
 const closing = /(?:[ \t\r\n]-)?\}\}/y;

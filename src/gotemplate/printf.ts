@@ -12,6 +12,7 @@ interface Spec {
 /** The largest width. It is wider than any terminal, and keeps a template from asking for gigabytes. */
 const widthMax = 10_000;
 
+/** Flags, width, precision and verb, as in `%-8.3f`. A `*` takes the number from the next argument. */
 const directive = /%([-+# 0]*)(\*|\d+)?(?:\.(\*|\d*))?([\s\S]?)/gu;
 
 /** printf: an error appears in the output (`%!d(string=x)`), as in Go. */

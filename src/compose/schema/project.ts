@@ -7,7 +7,7 @@ import { flag, oneOf, pairs, path, section, text } from "./values.ts";
 
 export const sections = ["services", "networks", "volumes", "secrets", "configs", "models"];
 
-/** Also reads the old form `external: { name: … }`. */
+/** A network, volume, secret or config. The old form `external: { name: x }` becomes `external: true, name: x`. */
 function resource(fields: Readonly<Record<string, Shape>>): Shape {
   return preprocessed(struct({ name: text, external: flag, labels: pairs, ...fields }), (tree, context) => {
     const external = child(tree, "external");
@@ -32,6 +32,7 @@ const network = resource({
 });
 
 const content = { file: path, environment: text, content: text, template_driver: text };
+// `struct` is a mapping with fixed keys, `setOf` a list without duplicates, and `orText` adds a short syntax.
 const include = struct({ path: setOf(path), env_file: setOf(path), project_directory: path }, { required: ["path"] });
 
 const schedule = struct(
@@ -57,11 +58,12 @@ export const project = struct({
   models: ignored("models are not supported. Run the model server as a service"),
 });
 
-/** Checks the sources of payloads. Each secret and config has one source. Only the merged file shows that. */
+/** Checks that each secret and config has one source. An override file may add it, so this needs the merged files. */
 export function checkSources(merged: Tree): void {
   for (const [, object] of [...entriesOf(child(merged, "secrets")), ...entriesOf(child(merged, "configs"))]) {
     const given = ["file", "environment", "content"].filter((key) => child(object, key));
     if (given.length > 1) refuse(object.place, "file|environment|content attributes are mutually exclusive");
+    // An external one exists already, and a driver supplies the content itself.
     const isElsewhere = (textAt(object, "external") ?? "false") !== "false" || child(object, "driver") !== undefined;
     if (given.length === 0 && !isElsewhere) refuse(object.place, "one of file|environment|content must be set");
   }

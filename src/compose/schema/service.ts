@@ -43,6 +43,7 @@ import {
   words,
 } from "./values.ts";
 
+/** `db=10.0.0.5` or `db:10.0.0.5`. Several addresses, as in `db=10.0.0.5,[::1]`, give one item each. */
 const extraHost: Shape = {
   outline: { values: "NAME=IP" },
   expand: (tree, { warnings }) => {
@@ -61,6 +62,7 @@ const extraHost: Shape = {
   },
 };
 
+/** Also accepts a mapping, such as `db: 10.0.0.5`. */
 const extraHosts = preprocessed(setOf(extraHost), (tree) => {
   if (tree.kind !== "mapping") return tree;
   const lines = entriesOf(tree)
@@ -74,15 +76,18 @@ const extraHosts = preprocessed(setOf(extraHost), (tree) => {
 const device = orText(
   struct({ source: text, target: text, permissions: text }, { required: ["source"] }),
   (typed, place) => {
+    // A CDI name, such as `nvidia.com/gpu=all`.
     if (!typed.startsWith("/")) return { source: typed };
     const [source, second = source, permissions, ...rest] = typed.split(":");
     if (rest.length > 0) refuse(place, `must be SOURCE[:TARGET][:PERMISSIONS], not ${quoted(typed)}`);
+    // The second part is a target in `/dev/a:/dev/b`, and the permissions in `/dev/a:rw`.
     const hasTarget = permissions !== undefined || second?.startsWith("/") === true;
     return hasTarget ? { source, target: second, permissions } : { source, target: source, permissions: second };
   },
 );
 
 const envFile = struct({ path, required: flag, format: oneOf("raw", "dotenv") }, { required: ["path"] });
+// When files are merged, `setOf` matches items by its second argument, and an `atomic` item is replaced as a whole.
 const envFiles = setOf(atomic(orText(envFile, (typed) => ({ path: typed }))), (each) => textAt(each, "path"));
 
 /** `directory`: the container's directory against which a relative target is resolved. */
@@ -108,7 +113,7 @@ const healthcheck = struct({
 
 const loggingFields = struct({ driver: text, options: pairs });
 
-/** The options of one driver mean nothing to another driver. */
+/** An override file that changes the driver drops the earlier options, which mean nothing to another driver. */
 const logging: Shape = {
   ...loggingFields,
   merge: (base, over) => {
@@ -150,7 +155,7 @@ export const hookShape = struct(
   { command, environment: pairs, privileged: flag, user: text, working_dir: text },
   { isOpen: true },
 );
-/** Only the conversion applies `hookShape`, so that an ignored hook cannot fail a deploy. */
+/** Hooks are validated against `hookShape` only when they are used, so that an ignored hook cannot fail a deploy. */
 const hooks = sometimesIgnored(
   "hooks run only in a project of 'skep compose'",
   setOf(
@@ -159,7 +164,7 @@ const hooks = sometimesIgnored(
   ),
 );
 
-/** The same step may come twice. */
+/** Steps are identified by their position in the file, so that two equal steps are both kept. */
 const preStart = setOf(
   struct(
     {
@@ -187,6 +192,10 @@ const preStart = setOf(
   ({ place }) => `${placeText(place)} ${place.key}`,
 );
 
+/**
+ * An `ignored` key is accepted, and its text becomes a warning. A `sometimesIgnored` key gets the warning only if the
+ * deploy does not use it. An empty text gives no warning.
+ */
 export const service = struct({
   annotations: ignored("annotations are not supported. Use labels", pairs),
   attach: sometimesIgnored("", flag),

@@ -22,7 +22,7 @@ export interface Context extends Variables {
   readonly directory: string;
   /** If false, a text with `$` stays unchecked. */
   readonly interpolates: boolean;
-  /** Whether the first and last port stand for a range. That is enough to compare two readings. */
+  /** Whether `8000-8999` expands to only its two ends. That is faster, and enough to compare two parses of a file. */
   readonly shortensRanges?: boolean | undefined;
 }
 
@@ -35,7 +35,7 @@ export interface Shape {
   readonly outline?: Outline | undefined;
 }
 
-/** What the reference says about a shape. */
+/** What the generated documentation of Compose keys says about a shape. */
 export interface Outline {
   /** The accepted values, in words. */
   readonly values?: string;
@@ -53,6 +53,7 @@ export function expand(shape: Shape, tree: Tree, context: Context): Tree {
 }
 
 export function merge(shape: Shape, base: Tree | undefined, over: Tree): Tree {
+  // The later file's value wins outright if the types differ, if it is a scalar, or if it has `!override` or `!reset`.
   if (base?.kind !== over.kind || over.kind === "scalar" || over.tag !== undefined) return over;
   return shape.merge?.(base, over) ?? over;
 }
@@ -80,6 +81,7 @@ export function refuseValue(tree: Tree, wanted: string): never {
 export const anything: Shape = {
   expand: (tree, context) => {
     if (tree.kind !== "scalar") return mapChildren(tree, (each) => expand(anything, each, context));
+    // The YAML reader returns every scalar as a string, so unquoted booleans and integers get their type back here.
     const text = tree.isUnquoted ? String(tree.value) : "";
     return /^(true|false|0|[1-9]\d{0,14})$/.test(text) ? toTree(tree.place, JSON.parse(text) as Plain) : tree;
   },
@@ -140,6 +142,7 @@ function asMapping(tree: Tree): Tree {
 function mergeKeys(base: Tree, over: Tree, shapeOf: (key: string) => Shape): Tree {
   const entries = new Map(entriesOf(base));
   for (const [key, value] of entriesOf(over)) entries.set(key, merge(shapeOf(key), entries.get(key), value));
+  // The merged mapping remembers the first file that had it, so that a message can point to both files.
   const first = base.place.base ?? base.place;
   const place = first.file === over.place.file ? over.place : { ...over.place, base: first };
   return { ...over, kind: "mapping", entries, place };
@@ -209,7 +212,7 @@ export function ignored(instead: string, shape: Shape = anything): Shape {
   return { ...sometimesIgnored(instead, shape), outline: { ignored: instead } };
 }
 
-/** `instead` says what happens if the conversion does not read the key. */
+/** `instead` becomes a warning if the code that turns the file into service specs does not read the key. */
 export function sometimesIgnored(instead: string, shape: Shape): Shape {
   return { ...shape, expand: (tree, context) => ({ ...shape.expand(tree, context), instead }) };
 }

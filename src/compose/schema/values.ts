@@ -8,7 +8,7 @@ import { stockNumber } from "../quirks.ts";
 import { isNull, mapChildren, mapping, type Place, type Scalar, scalar, scalarText, type Tree } from "../tree.ts";
 import { accepting, type Context, mapOf, preprocessed, refuseValue, type Shape, setLast, setOf } from "./shape.ts";
 
-/** `read` returns undefined for a wrong text. */
+/** A scalar. `read` returns undefined for an invalid text, and the error then says "must be `wanted`". */
 export function single(wanted: string, read: (text: string) => Scalar["value"] | undefined): Shape {
   return {
     outline: { values: wanted },
@@ -32,6 +32,7 @@ export const flag = single("true or false", (word) => {
 
 export function integer(min: number, max = Number.MAX_SAFE_INTEGER): Shape {
   return single(`a whole number from ${min}${max === Number.MAX_SAFE_INTEGER ? "" : ` to ${max}`}`, (digits) => {
+    // YAML's integers, such as -5, 1_000, 0x1f and 0o17, and also 3.0.
     const value = /^([+-]?\d[\d_]*(\.0)?|0x[\da-fA-F]+|0o[0-7]+)$/.test(digits)
       ? Number(digits.replaceAll("_", ""))
       : Number.NaN;
@@ -65,12 +66,15 @@ function quantity(wanted: string, parse: (text: string) => number, usual = (type
   });
 }
 
+/** Go's durations have no days or weeks, so `2d` becomes `48h`. */
 const inHours = (typed: string): string =>
   typed.replace(
     /(?<![\d.])([\d.]{1,12})([dw])/g,
     (_, amount, unit) => `${Number(amount) * (unit === "d" ? 24 : 168)}h`,
   );
+/** `1e6` becomes `1000000`. */
 const withoutExponent = (typed: string): string => (/^[\d.]+e\+?\d+$/i.test(typed) ? String(Number(typed)) : typed);
+/** Cuts a fraction after nine digits, because CPUs are counted in billionths. */
 const inNanos = (typed: string): string => typed.replace(/^(\d*\.\d{9})\d+$/, "$1");
 
 export const duration = quantity("a duration with a unit, such as 30s or 1m30s", parseDuration, inHours);
@@ -79,8 +83,8 @@ export const bytesOrUnlimited = quantity("a size, such as 2g, or -1", (size) => 
 export const cpus = quantity("a number of CPUs, such as 0.5", parseNanoCpus, inNanos);
 
 /**
- * Permission bits, as an octal text. A bare number is decimal in YAML, and `docker stack config` prints modes that way.
- * But a bare 644 makes sense only as octal.
+ * Permission bits, as an octal text. An unquoted number is decimal in YAML, and `docker stack config` prints modes that
+ * way: 292 means 0444. But 644 as a decimal would exceed 0777, so it is read as octal. So is the quoted "440".
  */
 export const fileMode: Shape = {
   outline: { values: "an octal file mode, such as 0440" },
@@ -91,6 +95,7 @@ export const fileMode: Shape = {
     const fitsDecimal = /^[1-9]\d*$/.test(typed) && (Number(typed) <= 0o777 || Number(typed) === 0o1777);
     if (octal !== undefined && !(isBare && fitsDecimal)) return scalar(tree.place, `0${octal}`);
     if (!fitsDecimal) refuseValue(tree, "an octal file mode, such as 0440");
+    // An unquoted 440 is valid in both bases. It is read as decimal, with a warning.
     const mode = `0${Number(typed).toString(8)}`;
     if (octal !== undefined)
       warnings.add(tree.place, `${typed} is decimal and means ${mode}. Write 0${typed} for octal.`, {
@@ -109,7 +114,9 @@ export const path: Shape = {
 function absolute(typed: string, place: Place, { directory, lookup }: Context): string {
   if (typed === "") refuse(place, "must be a non-empty path");
   if (/^(\w+:\/\/|git@)/.test(typed)) refuse(place, "must be a local path. Download the remote file first.");
+  // These stay as they are: `/data`, `\\server\share`, `C:\data`, and a template such as `{{.Node.ID}}`.
   if (/^(\/|\\\\|[a-zA-Z]:[/\\]|\{\{)/.test(typed)) return typed;
+  // A relative path starts at the project directory, also in the Windows form `.\data`. `~` is the home directory.
   if (!/^~(\/|$)/.test(typed))
     return resolvePath(directory, /^\.\.?\\/.test(typed) ? typed.replaceAll("\\", "/") : typed);
   return resolvePath(lookup("HOME") ?? refuse(place, "~ needs the variable HOME"), `.${typed.slice(1)}`);
@@ -127,6 +134,8 @@ export const words: Shape = {
 const textOrNull: Shape = {
   expand: (tree, context) => {
     if (isNull(tree)) return tree;
+    // Imitates `docker stack deploy`, which turns an unquoted 1.10 into 1.1. Only a comparison with that CLI asks for
+    // it.
     const isRewritten = context.quirks?.has("number") && tree.kind === "scalar" && tree.isUnquoted;
     return isRewritten ? scalar(tree.place, stockNumber(requireText(tree))) : text.expand(tree, context);
   },

@@ -19,6 +19,7 @@ import { readTlsFiles } from "./tls-files.ts";
 export interface ApiParts {
   readonly address: EngineAddress;
   readonly engine: DockerEngine | EmbeddedEngine;
+  /** Identifiers that tell a volume from a later one with the same name. */
   readonly marks?: VolumeMarks;
   readonly pools?: Pools;
   readonly node: LocalNode;
@@ -49,9 +50,12 @@ export async function serveApi(options: DaemonOptions, parts: ApiParts): Promise
       opened: ready,
       defaultAdvertiseAddr: options.defaultAdvertiseAddr,
       engine: await apiEngine(options.engine, address, engine),
+      // Extra time for the engine's responses, which grows with the swarm's heartbeat period.
       engineSlackMs: () => apiSlackMs(engine),
+      // Records that a user removed the volume, so that the leader does not take it for lost data.
       removeOnPurpose: (name, remove, signal) =>
         removeOnPurpose(name, () => pools?.whileRemovable(name, remove) ?? remove(), { engine, marks }, signal),
+      // These two load their code at the first use. `insight` explains a service's state and plans changes.
       headManifest: async (...args) => (await import("../images/head-manifest.ts")).headManifest(...args),
       newId: () => newId(systemRandom),
       insight: async () => (await loadManager()).createInsight(() => new Promise(nextTurn)),

@@ -40,7 +40,9 @@ export async function systemStatus(modules: StatusModules): Promise<SystemStatus
   const [engine, workerWarnings] = await Promise.all([engineStatus(modules), containerWarnings(modules)]);
   const member = modules.member();
   const manager = member?.manager;
+  // Undefined on a worker, and on a manager that has not caught up with the swarm's state yet.
   const store = manager?.caughtUpStore;
+  // Counting yields to other work every few milliseconds (`turns`), so it reads a frozen view of the store.
   using view = store && pinned(store);
   const counted = view?.cluster && (await store?.turns.finish(countsOf(view, modules.clock.now())));
   const { data, Tasks } = counted ?? {};
@@ -90,7 +92,7 @@ function memberStatus({ membership, knownManagers }: Member): NonNullable<System
   };
 }
 
-/** The part of the engine's slack for which a client waits. */
+/** The extra time that engine calls get under a long heartbeat period, capped because an API client is waiting. */
 export function apiSlackMs({ slackMs }: Engine): number {
   return Math.min(apiSlackMaxMs, slackMs);
 }
@@ -173,6 +175,7 @@ function warnings({ state, member, engineAddress }: StatusModules, engineError: 
 async function containerWarnings(modules: StatusModules): Promise<readonly string[]> {
   const member = modules.member();
   if (member === undefined) return [];
+  // Leftovers are containers on this engine that belong to another node or another swarm.
   const leftovers = [...member.dockerConflicts, ...leftoverWarnings(member.leftovers)];
   const { networkWarnings, knownManagers } = member;
   if (member.isConnected) return [...leftovers, ...networkWarnings];

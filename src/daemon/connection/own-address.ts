@@ -21,11 +21,12 @@ interface OwnAddressModules {
   readonly onMoved: () => void;
 }
 
-/** Keeps `followedDevice` current, and calls `onMoved` when that device has a new address. */
+/** Stores which network interface to watch (`followedDevice`), and calls `onMoved` when it has a new address. */
 export async function watchOwnAddress(modules: OwnAddressModules, signal: AbortSignal): Promise<never> {
   const { clock, record, interfaces, isAlone, onMoved } = modules;
   for (;;) {
     const alone = isAlone();
+    // While it is unknown whether the node is alone, the empty list keeps the stored interface and reports no move.
     const devices = alone ? interfaces() : [];
     const followedDevice = alone === false ? undefined : deviceToFollow(record.current, devices);
     // A full disk must not end the node. The record's next write stores the field too.
@@ -39,17 +40,18 @@ export async function watchOwnAddress(modules: OwnAddressModules, signal: AbortS
 /** The address that has replaced the advertised address on the followed device. */
 export function newAddressOf(membership: SwarmMembership, devices: readonly NetworkInterface[]): string | undefined {
   const device = devices.find(({ name }) => name === membership.followedDevice);
-  return device && !holderOf(membership, devices) ? soleAddressOf(device) : undefined;
+  return device && !deviceWithAddress(membership, devices) ? soleAddressOf(device) : undefined;
 }
 
-/** Picks the device whose only address is advertised. So an address behind NAT and a floating address stay. */
+/** Picks the device whose only address is the advertised one. So a NAT address or a floating IP is never replaced. */
 function deviceToFollow(membership: SwarmMembership, devices: readonly NetworkInterface[]): string | undefined {
-  const holder = holderOf(membership, devices);
+  const holder = deviceWithAddress(membership, devices);
+  // No device has the advertised address, perhaps because it has just changed. The watched device stays the same.
   if (holder === undefined) return membership.followedDevice;
   return !holder.isLoopback && soleAddressOf(holder) === hostOf(membership.advertiseAddr) ? holder.name : undefined;
 }
 
-function holderOf(
+function deviceWithAddress(
   { advertiseAddr }: SwarmMembership,
   devices: readonly NetworkInterface[],
 ): NetworkInterface | undefined {

@@ -24,16 +24,16 @@ export async function requestRenewal(
   signal: AbortSignal,
 ): Promise<TimedCredentials> {
   const { csr, key } = await pki.createRequest();
-  const isMember = isValidNow(credentials, clock.now());
+  const hasValidCertificate = isValidNow(credentials, clock.now());
   const request = IssueRequest.fromPartial({
     csr,
-    ...(isMember ? {} : expiredCertificateProof(credentials, csr, pki)),
+    ...(hasValidCertificate ? {} : expiredCertificateProof(credentials, csr, pki)),
   });
   const local = issuers.local();
   const response = local
     ? await local.issueLocal(credentials.nodeId, csr)
     : await requestFromManagers(
-        isMember ? { as: credentials } : { root: credentials.root },
+        hasValidCertificate ? { as: credentials } : { root: credentials.root },
         request,
         issuers.managers(),
         signal,

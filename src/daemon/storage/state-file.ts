@@ -34,6 +34,7 @@ export interface BackupModules {
 export async function createBackup(options: BackupOptions, modules: BackupModules): Promise<AsyncIterable<Uint8Array>> {
   const { manager, clock, log } = modules;
   let isCurrent = false;
+  // Waits until this store has every write that the leader has committed.
   const read = manager.readIndex().then(
     () => void (isCurrent = true),
     (error: unknown) => log.debug("no leader for a backup", { reason: messageOf(error) }),
@@ -42,12 +43,15 @@ export async function createBackup(options: BackupOptions, modules: BackupModule
   // @log The backup contains only the changes that had been replicated to this manager.
   if (!isCurrent) log.warn("backup made without a leader: it may lack the latest writes");
   const { store } = manager;
-  const ownersKey = options.key === undefined ? unlockKeyOf(store.cluster) : parseUnlockKey(options.key);
+  const unlockKey = options.key === undefined ? unlockKeyOf(store.cluster) : parseUnlockKey(options.key);
+  // Registry logins and the credentials of the backup target count as secrets too.
   const hasSecrets =
     (["secret", "revocation", "login"] as const).some((name) => store.table(name).size > 0) ||
     store.cluster?.backups !== undefined;
-  const enclosedKey = ownersKey === undefined && hasSecrets ? randomBytes(32) : undefined;
-  const key = ownersKey ?? enclosedKey;
+  // Without an unlock key, secrets are encrypted with a random key that is stored in the backup itself. That keeps
+  // them out of plain sight, but whoever has the file can read them.
+  const enclosedKey = unlockKey === undefined && hasSecrets ? randomBytes(32) : undefined;
+  const key = unlockKey ?? enclosedKey;
   const sealer = key && sealerFor("backup", key);
   return makeBackup({ ...options, enclosedKey, nowMs: clock.now() }, { store, newDigest: sha256, sealer, nextTurn });
 }

@@ -6,6 +6,7 @@ import { items, type JsonObject, object, text } from "./json.ts";
 
 /** The ids in `GET /containers/json` that need an inspection. The lists of older engines have no driver options. */
 export function attachedCandidateIds(list: unknown): readonly string[] {
+  // Keeps standalone containers and tasks with published ports, if they asked for a fixed IP address.
   return items(list)
     .map(object)
     .filter((json) => !("com.docker.swarm.task.id" in object(json["Labels"])) || mayPublish(json))
@@ -48,6 +49,7 @@ function requestedIp(endpoint: JsonObject): string {
 const settings = ["IPAMConfig", "Links", "Aliases", "DriverOpts", "GwPriority"];
 
 function parseAttachedEndpoint(json: JsonObject): readonly AttachedEndpoint[] {
+  // Skep marks the endpoints of its overlay networks with a driver option, `NETWORK ID/KEY`. Others are skipped.
   const mark = text(object(json["DriverOpts"])[attachmentOption]);
   const [, networkId, key] = /^([0-9a-z]{1,64})\/([0-9a-z]{1,64})$/.exec(mark) ?? [];
   const ip = requestedIp(json);

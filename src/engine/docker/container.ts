@@ -39,6 +39,10 @@ export function parseContainer(value: unknown): Container {
   };
 }
 
+/**
+ * The least that the log holds once rotation has deleted lines: `max-size=10m` with `max-file=3` leaves two full files,
+ * so 20 MB. 0 means unknown, as with other drivers, or nothing. It is absent if nothing rotates.
+ */
 function parseRotation(config: ReturnType<typeof object>): Pick<Container, "fullLogBytes"> {
   const options = textMap(config["Config"]);
   // The driver's units are decimal.
@@ -59,6 +63,7 @@ export function namespaceOwnerOf(hostConfig: unknown): string | undefined {
 function parseAnonymous(json: ReturnType<typeof object>): Pick<Container, "anonymous"> {
   const host = object(json["HostConfig"]);
   const all = items(host["Mounts"]).map(object);
+  // Skep names an anonymous volume, and labels it, so that the next task can reuse it.
   const kept = all.filter((mount) => keptPathLabel in object(object(mount["VolumeOptions"])["Labels"]));
   const named = all.filter((mount) => text(mount["Source"]) !== "" && !kept.includes(mount));
   const sources = [
@@ -97,6 +102,7 @@ function lastFailedCheck(health: unknown): Pick<Container, "failedCheck"> {
       exitCode: Math.trunc(Number(check["ExitCode"])) || 0,
       output: text(check["Output"]).slice(0, checkOutputMax),
     }));
+  // Only the checks after the last successful one count.
   const failed = checks.slice(checks.findLastIndex(({ exitCode }) => exitCode === 0) + 1);
   const failedCheck = failed.findLast(({ exitCode, output }) => exitCode !== sigkillExitCode || output !== "");
   return failedCheck === undefined ? {} : { failedCheck };

@@ -46,6 +46,7 @@ export async function startExec(config: ExecConfig, calls: ExecCalls, signal: Ab
   const streams = streamsOf(connection, config);
   const pid = () => waitForPid(id, calls, call);
   const guard = async () => guardProcess(connection.socket, await pid(), containerId);
+  // If the connection breaks, the guard kills the process, so that it does not take half of its input for the whole.
   const isGuarded = config.endsWithClient && hasInput && !terminal;
   return {
     ...streams,

@@ -63,7 +63,8 @@ export function imageUsersOf(api: EngineApi, images: ImageInspector, remove: Eng
     archive: async (id, file, signal) => {
       const request = { what: `read ${file} in ${id}`, signal, query: { path: file }, boundMs: bounds.workMs };
       const read = api.send("GET", path`/containers/${id}/archive`, request);
-      // After a prune, every file seems to be missing, and the task's files would go to the wrong user.
+      // A 404 may mean that a prune removed the container. That must fail: if /etc/passwd only seemed to be missing,
+      // the task's files would go to the wrong user.
       await read.catch(() => requireContainer(api, id, signal));
       const answer = await ignoreNotFound(read);
       return answer && Buffer.from(answer.body);

@@ -61,6 +61,8 @@ export function healthAfterProbe(
   script: SimScript,
   sinceStartMs: number,
 ): HealthState {
+  // The label `health=good@5s` or `health=bad@5s` gives the result from 5 s on. Before that, the result is the
+  // opposite.
   const passed = script.health ? script.health.good === sinceStartMs >= script.health.afterMs : plan.passes;
   const counts = run.status !== "starting" || sinceStartMs >= plan.startPeriodMs;
   const failures = passed ? 0 : run.failures + (counts ? 1 : 0);

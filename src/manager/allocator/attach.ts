@@ -21,12 +21,14 @@ export function reconcileAttachment(context: ReconcileContext, id: string): read
   const { tx, ipam, lastNodeByOwner } = context;
   const attachment = tx.table("attachment").get(id);
   const node = attachment && tx.table("node").get(attachment.nodeId);
+  // The container or its node is gone, so its address is released. `lastNodeByOwner` remembers where it ran.
   if (!attachment?.spec || !node) {
     ipam.setNetworks(attachmentOwner(id), [], lastNodeByOwner.get(id));
     if (attachment) tx.delete("attachment", id);
     return [];
   }
   const { spec } = attachment;
+  // The network in which the container has an address already.
   const attached = attachedNetwork(tx, id);
   if (attached) {
     // A running container keeps its address even in a network that is being removed.

@@ -33,7 +33,9 @@ export interface GrantContext {
 
 export function grant(spec: ServiceSpec, context: GrantContext): Grant {
   const named = spec.task?.networks.map(({ target }) => target) ?? [];
+  // A service with an ingress port or an HTTP route also joins the ingress network, once it has all its ports.
   if (!usesMesh(spec)) return grantIn(named, context);
+  // `freePort` stands in for a network's ID: the task waits until a port is freed.
   if (context.portError !== undefined) return waiting(freePort, context.portError);
   const ingress = context.ingress();
   return ingress ? grantIn([ingress.id, ...named], context) : waiting("", "no ingress network is present");
@@ -48,6 +50,7 @@ function grantIn(targets: readonly string[], context: GrantContext): Grant {
     if (network.removedAt) return waiting("", `network ${network.name} was removed`);
     if (networkIds.has(network.id)) continue;
     networkIds.add(network.id);
+    // Not an overlay network: in `host`, `bridge` or a macvlan network, the swarm assigns no address.
     if (network.spec === undefined) continue;
     const { id, name, allocation } = network;
     if (allocation === undefined)

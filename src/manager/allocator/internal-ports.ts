@@ -28,6 +28,8 @@ export function assignInternalPorts(
   const had = internalPortsOf(service) ?? [];
   if (spec.sites === undefined && had.length === 0) return undefined;
   const ingress = ingressOf(tx);
+  // An internal port is where the HTTP proxies reach one container port of a service. It is stored as `hidden`. This
+  // counter of the ports given so far is stored in the ingress network, and says where the search goes on.
   let given = ingress?.hiddenPortsGiven ?? 0;
   let taken: Set<number> | undefined;
   const next = (): number => {
@@ -62,6 +64,7 @@ function allocateInternalPorts(
 ): readonly HiddenPort[] {
   const spare = had.filter(({ target }) => !targets.includes(target));
   return targets.map((target) => {
+    // A service that uses canaries gets a second port, which reaches only its canary tasks.
     const kept = had.find((each) => each.target === target) ?? spare.shift();
     return { target, port: kept?.port ?? next(), canaryPort: kept?.canaryPort || (hasCanaries ? next() : 0) };
   });

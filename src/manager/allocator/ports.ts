@@ -46,6 +46,7 @@ export function allocatePorts(
   return { ports, lack };
 }
 
+/** Gives each port without a number the dynamic port that its target has now, or else 0. */
 function withKeptNumbers(asked: readonly PortConfig[], current: readonly PortConfig[]): readonly PortConfig[] {
   const named = new Set(asked.map(portKey));
   const targetOf = ({ targetPort, protocol }: PortConfig): string => `${targetPort}/${protocol}`;

@@ -55,6 +55,7 @@ function reconcileNetwork({ tx, subnetErrors, ipam }: ReconcileContext, id: stri
   const network = tx.table("network").get(id);
   subnetErrors.delete(id);
   if (network?.removedAt) return purgeRemovedNetwork(tx, ipam, id);
+  // Only an overlay network has a `spec`, and it gets its subnet only once.
   if (network?.spec === undefined || network.allocation) return [];
   // The ingress network waits for its first port. By then the nodes have reported their routes and packet sizes.
   if (network.spec.ingress && network.spec.ipam.length === 0 && !isMeshUsed(tx)) return [];
@@ -109,14 +110,17 @@ function reconcileService(context: ReconcileContext, id: string): readonly strin
 function reconcilePorts(context: ReconcileContext, id: string): readonly string[] {
   const { tx, portErrors } = context;
   const service = tx.table("service").get(id);
-  const unpublished = service && publish(tx, service);
+  // `publish` assigns the ingress ports, and `assignInternalPorts` those through which the HTTP proxies reach the
+  // service. Each returns why a port is missing, or undefined.
+  const ingressError = service && publish(tx, service);
   const published = tx.table("service").get(id);
-  const lack = (published && assignInternalPorts(tx, published, context.isResting)) ?? unpublished;
+  const lack = (published && assignInternalPorts(tx, published, context.isResting)) ?? ingressError;
   if (lack === undefined) portErrors.delete(id);
   else portErrors.set(id, lack);
   if (service === undefined || !usesMesh(specOf(tx, service))) return [];
   const ingress = ingressOf(tx);
   if (ingress) reconcileNetwork(context, ingress.id);
+  // The service waits for an ingress network to be created (""), or for a port to be freed.
   return [...(ingress ? [] : [""]), ...(lack === undefined ? [] : [freePort])];
 }
 
@@ -145,6 +149,7 @@ function reconcileTask(context: ReconcileContext, id: string): readonly string[]
   const { tx, ipam, now, subnetErrors, portErrors, slotAddresses } = context;
   const task = tx.table("task").get(id);
   if (task === undefined || stateOf(task) !== TaskState.NEW) return [];
+  // A task without a service, or one that was told to stop, never runs. It moves on without addresses.
   if (task.serviceId === "" || !isWanted(task)) return setPending(tx, task, [], now);
   const granted = grant(taskSpecOf(tx, task), {
     ingress: () => ingressOf(tx),
@@ -155,6 +160,7 @@ function reconcileTask(context: ReconcileContext, id: string): readonly string[]
       slotAddresses.keptFor(tx, task, network) ?? ipam.nextForTask(network, () => allocationGroupOf(tx, task)),
   });
   if (granted.kind === "waiting") {
+    // Reserves the addresses of the slot's earlier tasks, so that no other service takes them in a full network.
     slotAddresses.claim(tx, task);
     const wait = allocatorWait(task, granted.reason, now);
     if (wait !== task.wait) tx.put("task", { ...task, wait });

@@ -150,6 +150,7 @@ function ingressSubnet(pool: Subnet, prefix: number, taken: readonly Subnet[]): 
 }
 
 function lastFree(pool: Subnet, prefix: number, taken: readonly Subnet[]): Subnet | undefined {
+  // Flips the address space, so that the search for the first free subnet finds the last.
   const mirrored = (subnet: Subnet): Subnet => ({ first: 2 ** 32 - 1 - subnetLast(subnet), prefix: subnet.prefix });
   const found = firstFree(mirrored(pool), prefix, taken.map(mirrored));
   return found && mirrored(found);
@@ -179,6 +180,7 @@ function mtuOf({ spec }: Network, { nodes, trafficEncryption }: SubnetContext): 
     ...capable.map(({ description }) => vxlanBytes(description?.overlay?.dataPathAddr)),
   );
   const asked = (spec && requestedMtu(spec)) || Number.POSITIVE_INFINITY;
+  // A node that encrypts its traffic sends it through a WireGuard tunnel, whose headers need space too.
   const tunnelled = capable.flatMap((node) => tunnelledMtuOf(node, trafficEncryption) ?? []);
   // The tunnel carries larger packets too, in fragments. So it never makes a network too narrow for IPv6.
   const inTunnel = Math.max(Math.min(...tunnelled), spec?.ipv6 ? ipv6MtuMin : 0);

@@ -5,7 +5,9 @@ import { type Autoscaling, autoscaleTolerance, type Note } from "../../model/ind
 
 /** One step at most doubles the replicas, or adds this many if that is more. */
 const smallestStepMax = 4;
-/** After a step down, the peak of the waiting time would be this share of the target. So noise undoes no step. */
+/**
+ * Scaling down leaves enough replicas to carry the recent peak at this share of the target, so noise cannot undo it.
+ */
 const headroom = 0.9;
 /** A new task or a new leader has its first samples by then. */
 const firstSamplesMs = 45_000;
@@ -39,7 +41,9 @@ export interface Observation {
 export interface History {
   /** Since when `load.isComplete` has had its present value. */
   readonly sinceMs: number;
-  /** The complete loads of the waiting time that no later load has reached, so the first is the peak. */
+  /**
+   * The loads of the last `downAfterMs` that are higher than every later one. So the first is the peak of that time.
+   */
   readonly peaks: readonly { readonly atMs: number; readonly needed: number }[];
 }
 
@@ -57,6 +61,7 @@ export function decide(policy: Autoscaling, before: History | undefined, seen: O
     return { replicas, note, history: { sinceMs: nowMs, peaks: [] } };
   }
   const isOverloaded = load !== undefined && load.needed > replicas * (1 + autoscaleTolerance);
+  // During an update, a service may scale up but not down. The wait before scaling down starts again afterwards.
   if (seen.update !== "none") {
     const note = noteOf("waiting", "updating", "Scaling down is paused until the update finishes.");
     const step = isOverloaded ? scaleUp(policy, seen, load) : {};
@@ -69,6 +74,7 @@ export function decide(policy: Autoscaling, before: History | undefined, seen: O
 
 function remember(before: History | undefined, { nowMs, load }: Observation, windowMs: number): History {
   const isComplete = load?.isComplete === true;
+  // `peaks` is empty exactly if the last load was incomplete. So the time restarts whenever completeness changes.
   const sinceMs = before !== undefined && before.peaks.length > 0 === isComplete ? before.sinceMs : nowMs;
   if (!isComplete) return { sinceMs, peaks: [] };
   const higher = before?.peaks.filter(({ atMs, needed }) => atMs >= nowMs - windowMs && needed > load.needed) ?? [];

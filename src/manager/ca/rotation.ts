@@ -13,7 +13,7 @@ import { newTokens } from "./rotate.ts";
 
 export type RotationStep = "switch" | "drop retired";
 
-/** Begins a rotation. Step 1. Naming the current root sets its key, and gives up a root that waits. */
+/** Begins a rotation (step 1). Naming the current root instead only sets its key, and cancels a pending next root. */
 export function withWantedRoot(rootCa: RootCa, { certificate, key }: SigningRoot): RootCa {
   if (certificate === rootCa.certificate) return withRotation({ ...rootCa, key }, noNext);
   return withRotation(rootCa, { nextCertificate: certificate, nextKey: key });
@@ -38,7 +38,8 @@ export function dueStep({ certificate, rotation }: RootCa, nodes: readonly Node[
   const { nextCertificate, retired } = rotation;
   if (nextCertificate !== "" && all(({ trustRoot }) => trustRoot.includes(nextCertificate))) return "switch";
   const issuerKey = Buffer.from(pki.issuerOf(certificate).publicKey);
-  // A node that does not know yet which root signs may still take a late certificate from a retired root.
+  // A node lists the signing root first once it knows of the switch. Until then, it may still accept a late
+  // certificate from a retired root.
   const isRenewed = (tls: TlsInfo): boolean =>
     tls.trustRoot.startsWith(certificate) && deepEqual(tls.certIssuerPublicKey, issuerKey);
   return retired.length > 0 && all(isRenewed) ? "drop retired" : undefined;

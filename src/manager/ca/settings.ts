@@ -75,7 +75,7 @@ async function wantedRoot(asked: CaConfig, stored: CaConfig, modules: VerifyModu
   return modules.pki.createRoot(rootValidity(modules.clock.now()));
 }
 
-/** The external CAs to keep. */
+/** The stored external CAs that must stay because the current root, whose key the swarm lacks, has no other signer. */
 function externalCasStillNeeded(before: CaSettings, { rootCa, config }: CaSettings): readonly ExternalCa[] {
   // Clients replace the whole list when they name the next root. But the current root signs until the switch.
   const isLost = rootCa.key === "" && externalsOf(rootCa.certificate, config.externalCas).length === 0;

@@ -74,6 +74,7 @@ export async function withCause(acme: Acme, fault: Fault, facts: CheckFacts, sig
  * hairpin NAT, so the node must be Down, or the CA must have named the address.
  */
 function deadRecords(sightings: readonly Sighting[], { message }: Fault, { downNodes }: CheckFacts): readonly string[] {
+  // No IPv4 address reaches the swarm, so deleting a record would not help.
   if (addressesWith(sightings, "swarm").every(isIpv6)) return [];
   const named: readonly string[] = message.match(/\d+(\.\d+){3}/g) ?? [];
   return addressesWith(sightings, "silent")
@@ -138,6 +139,7 @@ export function isLocalAddress(address: string): boolean {
   return /^(0\.|127\.|169\.254\.|::|fe[89ab].:)/i.test(address);
 }
 
+/** A fault that the leader found itself (`isCheck`), without spending an order at the CA. */
 function seen(fault: Fault["fault"], message: string): Fault {
   return { fault, message, isCheck: true };
 }

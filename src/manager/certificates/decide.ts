@@ -8,8 +8,9 @@ export interface NameFacts {
   readonly row: SiteCertificate;
   /** Whether a site needs an ordered certificate for the name. */
   readonly isWanted: boolean;
+  /** The URL of the CA in use. An order or a certificate from another CA does not count. */
   readonly directory: string;
-  /** The generation of the account's settings. */
+  /** Counts the changes of the ACME settings. A failure under earlier settings causes no backoff. */
   readonly generation: number;
   /** By the CA's clock, if the leader knows it. */
   readonly nowMs: number;
@@ -27,11 +28,14 @@ export function nextStep(facts: NameFacts): Step {
   const { issued, order, failure } = row;
   const backoffMs = failure?.generation === generation ? failure.waitMs - failureAgeMs : 0;
   if (!isWanted) {
+    // The site may return, so its row stays while it has a valid certificate, a recent order, or the backoff of a
+    // failed order. Ordering again would count against the CA's rate limits.
     const keptMs = Math.max(
       issued ? millis(issued.notAfter) - nowMs : 0,
       order ? millis(row.meta?.updatedAt) + unusedOrderKeptMs - nowMs : 0,
       failure?.orders ? backoffMs : 0,
     );
+    // A DNS-01 record may still exist at the provider. The row stays until that is deleted.
     if (row.dnsSecret !== undefined) return { kind: "wait", ms: Number.POSITIVE_INFINITY };
     return keptMs > 0 ? { kind: "wait", ms: keptMs } : { kind: "delete" };
   }
@@ -51,8 +55,9 @@ export function renewalTimeMs(notAfterMs: number, receivedMs: number): number {
 }
 
 /**
- * The time of the renewal under the CA's window. `draw` is from 0 to 1. It chooses from the first half of what
- * is left, so the order ends within the window too. No window can delay a renewal into the last fifth of the life.
+ * The time of the renewal, given the window that the CA suggests. `draw` is a random number from 0 to 1. It picks a
+ * time in the first half of the window's remainder, so the order ends within the window too. No window can delay a
+ * renewal into the last fifth of the certificate's life.
  */
 export function timeInWindowMs(issued: IssuedCertificate, window: RenewalWindow, nowMs: number, draw: number): number {
   const plannedMs = millis(issued.renewAt);

@@ -48,13 +48,15 @@ export function rowAfter(row: SiteCertificate, outcome: Outcome, facts: FailureF
       return {
         ...row,
         order: outcome.order,
+        // A failure without a wait, such as the note of a delay (`withDelay`), stays too.
         failure: row.failure?.orders || row.failure?.waitMs === 0 ? row.failure : undefined,
       };
     case "issued":
       return { ...row, issued: outcome.issued, order: undefined, failure: undefined };
     case "failed": {
       const { fault } = outcome;
-      // A CA that agrees with the leader's check ends a user's exception.
+      // `skipsCheck`: a user forced the order past the leader's preflight check. That ends if a first order then fails
+      // on DNS or port 80, as the check predicted.
       const skipsCheck = row.skipsCheck && (row.issued !== undefined || !["dns", "port"].includes(fault.fault));
       const order = fault.keepsOrder ? row.order : undefined;
       return { ...row, order, skipsCheck, failure: failureAfter(row, fault, facts) };

@@ -43,7 +43,9 @@ export type Outcome =
       readonly delay?: Delay | undefined;
     };
 
-/** `isDue` is asked again after the CA has told its time. */
+/**
+ * `isDue` is asked again after the CA has told its time, because a wrong local clock may have made a renewal look due.
+ */
 export async function placeOrder(row: SiteCertificate, context: StepContext, isDue: () => boolean): Promise<Outcome> {
   const { acme, time, settings } = context;
   const { directory } = settings;
@@ -76,6 +78,7 @@ export function authorityOf({ acme, view, settings, account, signal }: StepConte
 /** Turns the error of a step into its outcome. */
 export async function failedWith(name: string, error: unknown, context: StepContext): Promise<Outcome> {
   const fault = error instanceof DnsError ? faultOfDns(error) : faultOf(error);
+  // Only "dns" and "port" are failed challenges, whose cause the leader can look into.
   if (fault.fault !== "dns" && fault.fault !== "port") return { kind: "failed", fault };
   if (usesDns(context.view, name)) {
     context.records.noteChallenge(name, true);
@@ -96,6 +99,7 @@ function checkFacts(name: string, { view, random, account }: StepContext): Check
   return { name, token, thumbprint: account.thumbprint, nodeAddresses, downNodes };
 }
 
+/** Takes the next step of an open order. `answers`: whether the CA may be told to validate the challenge now. */
 export async function advanceOrder(
   row: SiteCertificate,
   order: CertificateOrder,

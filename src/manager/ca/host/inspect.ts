@@ -12,6 +12,7 @@ const certificateLengthMax = 64 * 1024;
 
 export function inspect(certificate: string, roots: string): CertificateFacts {
   const leaf = parse(certificate);
+  // Throws unless one of the roots has signed the certificate.
   rootOf(certificate, roots);
   if (leaf.ca) throw new SwarmError("InvalidArgument", "the certificate belongs to a CA, not to a node");
   return { ...subjectFacts(leaf.subject), ...validity(leaf), fingerprint: fingerprintOf(leaf) };
@@ -48,6 +49,7 @@ export function issuerOf(rootCertificate: string): { readonly subject: Uint8Arra
   };
 }
 
+/** Signs a certificate request with the node's old key. That identifies a node whose certificate has expired. */
 export function prove(key: string, csr: string): Uint8Array {
   return new Uint8Array(sign("sha256", Buffer.from(csr), { key, dsaEncoding: "ieee-p1363" }));
 }

@@ -18,7 +18,8 @@ export function demotionError(node: Node, view: View, managerStatuses: ManagerSt
   const staying = [...managers].filter(([id]) => id !== node.id && isDesiredManager(view.table("node").get(id)));
   if (staying.every(([, { isLearner }]) => isLearner)) return lastManagerError();
   const voters = [...managers].filter(([id, { isLearner }]) => id !== node.id && !isLearner);
-  // A dead manager's images are out of reach anyway.
+  // The quorum survives. A live manager is still refused while it has the only copy of a stored image. A dead manager's
+  // images are out of reach anyway.
   if (isQuorate(voters.map(([, status]) => status)))
     return itself.reachability === "reachable" ? onlyHolderError(view, node) : undefined;
   return rpcError("FailedPrecondition", "can't remove member from the raft: this would result in a loss of quorum");
@@ -31,7 +32,10 @@ export type HandOverUsage = (
   isNeeded: () => boolean,
 ) => Promise<boolean> | undefined;
 
-/** A demotion deletes the manager's copy of the usage, so it waits for another. A dead manager's is out of reach. */
+/**
+ * A demotion deletes the manager's history of resource usage, so it waits until another manager has a copy. A dead
+ * manager's history is out of reach, and is not waited for.
+ */
 export async function handOverUsage(
   node: Node,
   view: View,

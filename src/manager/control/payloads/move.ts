@@ -47,7 +47,10 @@ export function updateServices(tx: Transaction, rollout: VersionRollout, takenBy
   }
 }
 
-/** Covers the services whose unfinished update drops the secret. They get no new spec, but may return to the old one. */
+/**
+ * Handles the services whose unfinished update drops the secret. The rotation gives them no new spec, but a failure
+ * would roll them back to the old one. So that fallback must not keep a revoked version of the secret.
+ */
 export function redirectFallbacks(tx: Transaction, secret: string): void {
   for (const service of [...tx.table("service").all()]) {
     const fallback = fallbackRevisionOf(service);

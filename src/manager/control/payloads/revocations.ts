@@ -46,13 +46,16 @@ export function isRevoked(view: View, name: string, data: Uint8Array | undefined
 function revokedDigests(view: View, name: string): readonly string[] {
   const stored = view.table("revocation").get(nameKey(name));
   if (stored) return stored.digests;
-  // Formats up to 10 have no such row.
+  // Stored formats up to 10 have no such row. The older values then count as revoked if a rotation set the current one.
   const [current, ...old] = versionsOf(view, "secret", name);
   if (current === undefined || old.length === 0 || !isSetOutsideDeploy(view, current)) return [];
   return old.map(({ spec }) => digestOf(spec?.data)).filter((each) => each !== digestOf(current.spec?.data));
 }
 
-/** A deploy's version enters a release in the transaction that gives it to a service of the stack. */
+/**
+ * Whether a rotation rather than a deploy made this version. A deploy records a release that uses it. So it was a
+ * rotation if the first such release has no `origin` (it records manual changes), or if only services use it.
+ */
 function isSetOutsideDeploy(view: View, version: Payload): boolean {
   const stack = stackOf(version.spec);
   if (stack === undefined || version.rotatedBy) return true;
@@ -81,7 +84,7 @@ export function addRevocations(tx: Transaction, name: string, added: readonly st
   putDigests(tx, name, [...digests].slice(0, digestsMax));
 }
 
-/** Stores what the versions imply. Call it before any other change of the versions. */
+/** Stores the revocations that an older format only implies through its versions. Call it before those change. */
 export function keepRevocations(tx: Transaction, name: string): void {
   putDigests(tx, name, revokedDigests(tx, name));
 }
@@ -118,7 +121,10 @@ export function checkDeployedValue(view: View, name: string, data: Uint8Array): 
   );
 }
 
-/** Refuses a stale file's value for a new secret. Only a deploy gives a secret a stack, with either CLI. */
+/**
+ * Handles a new secret whose value was revoked. With a stack's label it comes from a deploy's stale file, and is
+ * refused. Without one, a user has chosen the value, which is then valid again.
+ */
 export function admitCreated(tx: Transaction, row: Payload): void {
   const name = payloadName(row);
   if (!isRevoked(tx, name, row.spec?.data)) return;

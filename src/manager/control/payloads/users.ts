@@ -22,7 +22,7 @@ export function servicesUsing(view: View, kind: PayloadKind, versions: readonly 
   return servicesNaming(view, kind, versions, (service) => [specOf(view, service)]);
 }
 
-/** The services that cannot lose these versions: also those whose old tasks use one beside canaries. */
+/** Like `servicesUsing`, plus the services in a canary update whose old tasks use one of these versions. */
 export function servicesNeeding(view: View, kind: PayloadKind, versions: readonly Payload[]): readonly Service[] {
   return servicesNaming(view, kind, versions, (service) => {
     const stable = stableRevisionOf(service);
@@ -126,12 +126,14 @@ export function servicesKeeping(view: View, kind: PayloadKind, { id }: Payload):
   return [...names].sort();
 }
 
-/** Whether a slot has the revision, or may get it without a user's request. */
+/** Whether a task has this revision of the service's spec, or may get it without a user's request. */
 function isInForce(view: View, service: Service, number: number): boolean {
   if (number === service.revision) return true;
   const { state = UpdateState.COMPLETED } = service.updateStatus ?? {};
   const isOver = state === UpdateState.COMPLETED || state === UpdateState.ROLLBACK_COMPLETED;
+  // An unfinished update may fall back to the last revision that worked.
   if (number === service.lastGoodRevision && !isOver) return true;
+  // A service's task counts until it is told to stop, and a job's task only until it has finished.
   for (const task of view.table("task").by("revision", revisionId(service.id, number)))
     if (task.jobIteration === undefined ? isWanted(task) : isLive(task)) return true;
   return false;

@@ -7,8 +7,9 @@ import { isWanted, previewHostNetwork, probeOf, replicasOf, stackOf } from "../.
 import { allowsNode, previewOf, specOf, type View } from "../../../store/index.ts";
 
 /**
- * Refuses a port that the probes show to be a regular service's on every node that the preview's constraints allow. Each
- * text follows "the preview cannot".
+ * Refuses a port that a regular service uses on every node that the preview's constraints allow. A preview is the
+ * temporary stack of a pull request. A service on the host's network publishes no ports, so the port of its
+ * `skep.probe` health check is compared. Each text follows "the preview cannot".
  */
 export function takenPortErrors(view: View, spec: ServiceSpec): readonly string[] {
   const portOf = (each: ServiceSpec) => (isOnHost(view, each) ? probeOf(each.task?.container)?.port : undefined);

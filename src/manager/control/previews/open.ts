@@ -59,7 +59,9 @@ export function dropUnusedPreview(tx: Transaction, id: string, nowMs: number): v
   else freePreviewName(tx, row);
 }
 
-/** The run number stays, so that a late job cannot recreate the preview. */
+/**
+ * The number of the last CI run (`auto`) stays, so that an older run that finishes late cannot recreate the preview.
+ */
 export function freePreviewName(tx: Transaction, row: StackRecord): void {
   if (row.auto) tx.put("stack", { ...row, preview: undefined, previewNodes: undefined });
   else tx.delete("stack", row.id);
@@ -72,7 +74,7 @@ export function extendPreview(tx: Transaction, id: string, nowMs: number): void 
     tx.put("stack", { ...row, preview: { ...row.preview, expiresAt: wallTime(nowMs + row.preview.validMs) } });
 }
 
-/** Hands the preview to the leader's loop. */
+/** Marks the preview for removal, which the leader then carries out in the background. */
 export function endPreview(tx: Transaction, id: string, nowMs: number): void {
   const row = tx.table("stack").get(id);
   if (!row?.preview) throw refusal(`stack ${id} is not a preview`);
@@ -106,11 +108,12 @@ function newPreview(view: View, stack: string, { volumes }: PreviewRequest, nowM
     throw refusal(`--expires requires a new stack or an existing preview, but ${stack} already has ${object}`);
   if (previewsIn(view).length >= previewsMax)
     throw refusal(`the swarm already has the maximum of ${previewsMax} previews: remove one with 'skep stack rm'`);
+  // These nodes did not list their volumes, so they may have older ones with the preview's prefix.
   const unasked = volumes.flatMap(({ node, unanswered }) => (unanswered ? node.id : []));
   return { ...Preview.fromPartial({}), createdAt: wallTime(nowMs), unasked };
 }
 
-/** Only a slot's only copy has a row. */
+/** Searches the volumes that the nodes have listed, because the store has a row for only some volumes. */
 function volumeOfStack(volumes: readonly NodeCopies[], stack: string): string | undefined {
   for (const { node, copies = [] } of volumes) {
     const copy = copies.find(

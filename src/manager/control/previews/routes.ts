@@ -17,7 +17,8 @@ export function takenRouteErrors(view: View, spec: ServiceSpec, stack: string): 
   return [...view.table("service").all()].flatMap((service) => {
     const other = specOf(view, service);
     if (previewOf(view, stackOf(other))) return [];
-    // An equal route is rejected for every stack.
+    // Finds a path below the other service's route, such as example.com/api below example.com. An equal route needs no
+    // check here, because it is rejected for every stack.
     const foreign = claims.filter(({ path }) => !namesPreview(path, stack, stackOf(other) ?? ""));
     const taken = foreign.find((claim) =>
       siteClaimsOf(other).some((each) => each.name === claim.name && each.path !== claim.path && reaches(each, claim)),

@@ -32,7 +32,7 @@ export function checkPreviewObject(view: View, kind: string, name: string, stack
     );
 }
 
-/** An erasure would delete whatever its stack gets. */
+/** Refuses a write to a stack that is being erased with all its data, because the erasure would delete it too. */
 export function refuseErased(view: View, stack = ""): void {
   if (view.table("erasure").get(stack))
     throw rpcError(
@@ -87,6 +87,7 @@ function mountFault(mount: Mount, spec: ServiceSpec, stack: string): string | un
     return `mount a volume with a driver or driver options at ${mount.target}, because other stacks may use the same data`;
   const isAnonymous = source === "";
   if (isAnonymous) return undefined;
+  // The name may be a template. `head` is the fixed text at its start.
   const hasPrefix = patternOf(source, spec).head.startsWith(`${stack}_`);
   if (hasPrefix && stackIn(volume?.labels) === stack) return undefined;
   return `mount the volume ${source}: its volumes must have the stack's label and prefix, so omit "name" and "external"`;

@@ -6,7 +6,7 @@ import type { ServiceSpec } from "../../../gen/skep/v1/specs.ts";
 import { preStartOfLabel } from "../../../model/index.ts";
 import { syncedFilesOf } from "../../../store/index.ts";
 
-/** The tasks of a still older failed deploy get the last good version. */
+/** Pending versions kept for each path. The tasks of a failed deploy before those get the last good version. */
 const pendingPerPathMax = 4;
 /**
  * Twice `projectPathsMax`, so each path has space for its current version and its newest. A deploy with more paths
@@ -15,7 +15,9 @@ const pendingPerPathMax = 4;
  */
 const filesMax = 2_000;
 
-/** The new tasks claim these versions, but the old tasks do not until the release has converged. */
+/**
+ * Adds a deploy's versions, by path, as pending: its new tasks use them, and the old tasks only once it has converged.
+ */
 export function withSentFiles(project: Project, sent: ReadonlyMap<string, string>, nowMs: number): Project {
   const order = nextOrder(project, nowMs);
   const byPath = Map.groupBy(project.files, ({ path }) => path);
@@ -53,6 +55,7 @@ export function withSettledFiles(project: Project, specs: readonly ServiceSpec[]
     .filter(({ annotations }) => annotations?.labels[preStartOfLabel] === undefined)
     .flatMap((spec) => [...syncedFilesOf(spec)]);
   const versionsAt = Map.groupBy(mounted, ([path]) => path);
+  // A current version stays while any service mounts its path, and a pending one only if a service has that version.
   const isLive = ({ path, version, isPending }: DeployedFiles): boolean =>
     versionsAt.get(path)?.some(([, each]) => !isPending || each === version) ?? false;
   const newest = new Map(project.files.filter(isLive).map((each) => [each.path, { ...each, isPending: false }]));

@@ -26,6 +26,7 @@ export function checkSentFiles(view: View, spec: ServiceSpec, current: ServiceSp
     const bindsPlainPath =
       mount.type === MountType.BIND && isDirectoryPath(mount.source) && !mount.source.includes("{{");
     if (mount.files && !bindsPlainPath) throw refusal("InvalidArgument", "Files needs a bind mount of a plain path");
+    // The managers store uploaded project files in the form of an image.
     const id = sentFilesOf(mount);
     const image = id === undefined ? undefined : view.table("image").get(id);
     const isOtherImage = image !== undefined && !holdsSentFiles(image);
@@ -71,6 +72,7 @@ export function countPath(
   const stateOf = (node: Node): "having" | "lacking" | "unknown" => {
     const copies = copiesOn(node);
     if (copies === undefined) return "unknown";
+    // `laid.isUnchanged`: the directory has only the files that a deploy has synced there.
     return copies.some((copy) => !isBlankDirectory(copy) && !copy.laid?.isUnchanged) ? "having" : "lacking";
   };
   const count = (nodes: readonly Node[], state: ReturnType<typeof stateOf>): number =>
@@ -79,7 +81,7 @@ export function countPath(
   const written = having > 0 && isWritten(view, path);
   return {
     having,
-    // A reader of data follows its writer.
+    // A service that reads written data is placed on the writer's node, so other nodes need not have the path.
     lacking: written ? 0 : count(active, "lacking"),
     unknown: count(eligible, "unknown"),
     isWritten: written,

@@ -16,9 +16,11 @@ type Write = (tx: Transaction) => void;
 export function forgetRemovedStacks(view: View): readonly Write[] {
   if (view.table("release").size + view.table("project").size === 0) return [];
   const existing = existingStacks(view);
+  // `compose down` leaves a marker config, which tells such a project from a stack that was removed for good.
   const isDown = (name: string): boolean => view.table("project").get(name) !== undefined && hasConfig(view, name);
   const idle = [...view.table("project").all()].filter(({ id }) => !existing.has(id));
   const evicted = evictedAmong(view, idle);
+  // A release is the record of one deploy. `isKept`: it has restore points that only an admin may discard.
   const releases = [...view.table("release").all()].filter(
     ({ stack, isKept }) => !isKept && !existing.has(stack) && !isDown(stack),
   );
@@ -31,6 +33,7 @@ export function forgetRemovedStacks(view: View): readonly Write[] {
     ),
     ...idle.flatMap((row): Write | readonly [] => {
       if (evicted.has(row)) return (tx) => forgetProject(tx, row.id);
+      // A removed stack keeps only what protects its data, such as the names of its external volumes.
       const remains = isDown(row.id) ? row : remainsOf(row);
       if (remains === undefined) return (tx) => tx.delete("project", row.id);
       if (deepEqual(remains, row)) return [];

@@ -29,6 +29,7 @@ export function fitted(stored: Project, wanted: Project): { readonly project: Pr
   const emptyBytes = recordBytesOf(Project.fromPartial({}));
   const bytesOf = (part: Partial<Project>) => recordBytesOf({ ...Project.fromPartial({}), ...part }) - emptyBytes;
   let room = recordBytesMax - recordBytesOf(bare);
+  // Takes entries from the end of the list for as long as they fit. Both calls draw on the same `room`.
   const newest = <T>(list: readonly T[], sizeOf: (each: T) => number): readonly T[] =>
     list.slice(list.findLastIndex((each) => (room -= sizeOf(each)) < 0) + 1);
   // A program may find its data only under its hostname, so these get the space first.

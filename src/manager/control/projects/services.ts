@@ -53,9 +53,11 @@ export function recordSpec(tx: Transaction, change: SpecChange, nowMs: number): 
     ...project,
     consents: consentsAfter(tx, project, { ...change, isRollback }),
   }));
+  // A one-off job, as from `compose run`, changes nothing else in the record.
   if (after.task?.isOneOff) return;
   updateProject(tx, stack, (stored) => {
-    // The allocator has yet to give the new service its old addresses.
+    // The service exists again, so it leaves the list of removed services. A new one keeps an entry with only its old
+    // virtual IPs, which the allocator has yet to give back to it.
     const removedServices = stored.removedServices.flatMap((each) =>
       each.name !== name
         ? each
@@ -66,13 +68,16 @@ export function recordSpec(tx: Transaction, change: SpecChange, nowMs: number): 
     let project: Project = { ...stored, removedServices };
     // After the rollback of a failed deploy, the next `up` tries the chosen build again.
     const isByUser = rollback === undefined || rollback.isRequested;
+    // A user has set this image, so an earlier `compose pull` or `build` must not replace it at the next `up`.
     if (isByUser && before?.task?.container?.image !== after.task?.container?.image)
       project = withDeclined(project, name, buildOf(after));
+    // The record lists the external volumes, so that no removal of the stack deletes them.
     const own = mountedVolumesOf(after, "own").filter((each) => !mountedVolumesOf(before, "own").includes(each));
     const external = mountedVolumesOf(after, "external");
     project = withVolumes(project, isRollback ? [] : own, lock?.deploy ? external : notOwned(tx, after, external));
     if (!isRollback) checkExternalVolumes(stored, project);
-    // The placeholder of a `compose run` deploys no files. An older task with the same version would claim them.
+    // `compose run` may create a service without replicas, only to own its task. Its project files are not recorded as
+    // deployed, or an older task with the same version would take them for its own.
     if (lock?.isRun && replicasOf(after) === 0) return project;
     const old = syncedFilesOf(before);
     const sent = [...syncedFilesOf(after)].filter(([path, version]) => old.get(path) !== version);
@@ -93,6 +98,7 @@ export function recordRemoval(tx: Transaction, service: Service, isDown: boolean
     virtualAddressesOf(tx, id, networkId).slice(0, 1),
   );
   const withRemoval = (stored: Project): Project => {
+    // `down --rmi` has left an entry without a build, so the image must not be remembered again.
     const isForgotten = stored.removedServices.some((each) => each.name === name && each.isDown);
     const build = isForgotten || !isPinned(buildOf(spec)) ? undefined : buildOf(spec);
     const removed = { name, build, addresses: addresses.map((each) => each.id), isDown };
@@ -112,7 +118,7 @@ export function recordRemoval(tx: Transaction, service: Service, isDown: boolean
   return forgotten;
 }
 
-/** Oldest first. A program may find its data only under that name. */
+/** Adds the hostnames of the service's containers, oldest first. A program may find its data only under that name. */
 function withHostnamesOf(view: View, service: Service, kept: readonly KeptHostname[]): readonly KeptHostname[] {
   if (!keepsContainers(specOf(view, service))) return kept;
   const tasks = [...view.table("task").by("service", service.id)].sort((a, b) => createdAtMs(a) - createdAtMs(b));
@@ -133,7 +139,10 @@ function operationOn(view: View, stack: string) {
   return { lock, rollback, target: new Map(stored.map(({ path, version }) => [path, version])) };
 }
 
-/** `service update --mount-add` gives no label, even to a volume that another service mounts as the stack's own. */
+/**
+ * Drops the volumes that a service of the stack mounts as the stack's own. They only look external, because
+ * `service update --mount-add` gives a mount no stack label.
+ */
 function notOwned(view: View, spec: ServiceSpec, volumes: readonly string[]): readonly string[] {
   if (volumes.length === 0) return volumes;
   const others = servicesBy(view, "stack", stackOf(spec) ?? "")

@@ -32,22 +32,29 @@ const flagReason = "the deploy had --no-restore-point";
 /** Call it after the write. `old`: the row before it. `token`: that of the request's lock, or "". */
 export function awaitPoint(tx: Transaction, id: string, old: Service | undefined, token: string): void {
   const service = tx.table("service").get(id);
+  // A restore point is a copy of the data from before a change. A rollback needs none, and neither does a placeholder,
+  // the service without replicas that `compose run` creates.
   if (service === undefined || service.rolledBack || service.isPlaceholder) return;
   // A manager of the release before would drop the points. @compat 0.10
   if (!takesPoints(tx) || !mayWrite(tx, "release.points")) return;
   const spec = specOf(tx, service);
   const stack = new Stack(tx, stackOf(spec) ?? "");
   const lock = tx.table("stackLock").get(stack.name);
+  // `own`: this request holds the stack's lock. `deploy`: it does so for a deploy, and not for `compose run`.
   const own = lock?.token === token ? lock : undefined;
   const deploy = own?.isRun ? undefined : own;
   const before = old?.isPlaceholder ? undefined : old;
   const change = service.oneOffOf ? changeOfRun(stack, service) : changeOfService(stack, service, before, deploy);
+  // A changed job or a new image may migrate the data.
   const isRisky = change.migrates || change.hasNewImage;
   const others = isRisky ? othersOf(stack, change, deploy) : undefined;
   const volumes = others ? dataAtRisk(tx, [change], others) : [];
+  // `docker stack deploy` takes no lock and sends one request for each service. Those requests share one release.
   const hasJoined = !deploy && !service.oneOffOf && joinUnlockedRelease(tx, stack, service, before);
   const awaited = openWaitOf(stack, before);
   if (volumes.length > 0) {
+    // A stack's points are stored in a release, the record of one deploy. A service outside of stacks has its own list,
+    // which starts afresh unless it is already waiting.
     if (stack.name === "" && !awaited) putPoints(tx, id, []);
     else if (deploy) addToRelease(tx, deploy, service.name);
     // A change beside a deploy or a rollback shares the points of their release.
@@ -124,6 +131,7 @@ function skipPoint(tx: Transaction, id: string, reason: string): void {
   if (service?.awaitedPoint === undefined) return;
   const owner = pointOwnerOf(tx, service);
   const points = pointsOf(tx, owner);
+  // A point has a `phase` while it is still being taken.
   const lacking = service.awaitedPoint.volumes.filter(
     (volume) => !points.some((each) => each.volume === volume && !each.phase),
   );

@@ -45,7 +45,10 @@ export interface SentService {
   readonly hasNewImage: boolean;
 }
 
-/** Returns the saved data that the changes may migrate, with the rest of its groups. `others`: the earlier services. */
+/**
+ * Returns the volumes and directories that the changes may migrate, and that Skep can save. Each brings the rest of its
+ * backup group, which is saved at one instant. `others`: the services that existed before.
+ */
 export function dataAtRisk(view: View, changes: readonly Change[], others: readonly Writer[]): readonly string[] {
   const writers = changes.flatMap((change) => {
     const { id, spec, before = spec, migrates, hasNewImage } = change;
@@ -89,6 +92,7 @@ export function changeOf(
   const known = present ?? releases.map((each) => memberOf(each, spec.annotations?.name ?? "")).find(Boolean);
   const before = known && stack.specOf(known);
   const runsOnce = isJob(spec) ? scheduleSettingsOf(spec) === undefined : known !== undefined && stack.runsOnce(known);
+  // A service that was removed can be compared only by its image, command, environment and project files.
   const differs = present
     ? isChanged || precedesRollback(stack, present)
     : !deepEqual(programOf(before), programOf(spec));
@@ -147,6 +151,7 @@ export function savedVolumesOf(view: View): ReadonlySet<string> {
   return new Set(backupPlansOf(view).flatMap((plan) => (isSaved(view, plan) ? plan.id : [])));
 }
 
+/** Whether Skep can save the data: it is in a storage pool, which takes local snapshots, or has scheduled backups. */
 export function isSaved(view: View, { row, pattern }: BackupPlan): boolean {
   return row !== undefined && (isInPool(row) || (view.cluster?.backups !== undefined && pattern !== undefined));
 }
@@ -165,6 +170,7 @@ export function writersIn(
 
 export function writtenBy(view: View, writers: readonly Writer[]): ReadonlySet<string> {
   if (writers.length === 0) return new Set();
+  // A name such as `data-{{.Task.Slot}}` gives each slot its own volume, so every slot in use is tried.
   const slots = new Set([...view.table("volume").all()].map(({ slot }) => Math.max(1, slot)));
   const data = [...slots.add(1)].flatMap((slot) => writers.flatMap(({ spec, id }) => localDataOf(spec, id, slot)));
   return new Set(data.flatMap(({ id, isWritten }) => (isWritten ? id : [])));

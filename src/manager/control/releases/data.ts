@@ -19,7 +19,10 @@ import { isMinor, type Stack } from "./stack.ts";
 /** Time after which a new database task is assumed to have written data. */
 const writesAfterMs = 5_000;
 
-/** The data of a service that counts as a database: it has one writer that has written, and no site has those files. */
+/**
+ * The volume or directory that makes a service count as a database: it has a single writer, which has written to it,
+ * and no service with an HTTP route writes it.
+ */
 export function databaseOf(stack: Stack, spec: ServiceSpec, facts: DataFacts): string | undefined {
   const sites = [...stack.services.values()].map((each) => stack.specOf(each)).filter(({ sites }) => sites);
   const shared = sites.flatMap((each) => writtenDataOf(each)).map(({ id }) => id);
@@ -29,6 +32,7 @@ export function databaseOf(stack: Stack, spec: ServiceSpec, facts: DataFacts): s
 /** Whether the service's present spec has had the time to write. A program that exits at its start has not. */
 export function mayHaveWritten(stack: Stack, service: Service, nowMs: number): boolean {
   const { view, lastGood } = stack;
+  // At most its replicas have changed since the last deploy that worked, so this spec has been running since then.
   if (isMinor(stack.changesSince(lastGood, service.name))) return true;
   return [...view.table("task").by("service", service.id)].some(
     (task) => !replacesAllTasks(taskSpecOf(view, task), stack.specOf(service)) && hadTimeToWrite(task, nowMs),
@@ -39,7 +43,9 @@ function hadTimeToWrite(task: Task, nowMs: number): boolean {
   const state = stateOf(task);
   const { restart, status } = task;
   if (state < TaskState.STARTING || state === TaskState.REJECTED) return false;
+  // A live task counts at once, unless it is a retry after a crash, which must first last for `writesAfterMs`.
   if (!isTerminal(state)) return !restart?.backoffMs || Math.abs(nowMs - statusAtMs(task)) >= writesAfterMs;
+  // It ran long enough to fail its health checks.
   if (isUnhealthyError(status?.err)) return true;
   const startedAt = restart?.runningSince ?? (restart?.backoffMs ? restart.notBefore : undefined);
   return startedAt !== undefined && statusAtMs(task) - millis(startedAt) >= writesAfterMs;

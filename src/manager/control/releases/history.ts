@@ -8,6 +8,10 @@ import { releasesOf, specOf, taskSpecOf, type View } from "../../../store/index.
 import { isTaskRunning, isUpToDate } from "../services/status.ts";
 import { isMinor, memberOf, Stack } from "./stack.ts";
 
+/**
+ * A release is the numbered record of one deploy. This returns the one whose specs the services have, or else the
+ * newest that was not rolled back.
+ */
 export function currentRelease(stack: Stack): Release | undefined {
   const matching = goodFirst(stack, stack.recent).filter((release) => stack.matches(release));
   // Two releases may differ only in their replicas.
@@ -26,6 +30,7 @@ export function releasesRunBy(stack: Stack, service: Service) {
   const numberOf = (spec: ServiceSpec): number =>
     goodFirst(stack, stack.releases).find((release) => {
       const released = stack.specIn(release, service.name);
+      // Minor means that at most the number of replicas differs.
       return released && isMinor(stack.changesBetween(released, spec));
     })?.number ?? 0;
   const wanted = numberOf(stack.specOf(service));
@@ -44,10 +49,12 @@ export function isJobInEffect(view: View, job: Service): boolean {
   const name = stackOf(specOf(view, job)) ?? "";
   if (!releasesOf(view, name).some((release) => memberOf(release, job.name))) return true;
   const stack = new Stack(view, name);
+  // The releases that the services which depend on this job (`after`) are running.
   const ofWaiting = (stack.releases[0]?.services ?? []).flatMap(({ name, after }) => {
     const service = after.includes(job.name) ? stack.services.get(name) : undefined;
     return (service && stack.release(releasesRunBy(stack, service).wanted)) ?? [];
   });
+  // A rollback is a release too, so this follows it to the deploy that it returned to.
   const deployOf = (release: Release | undefined): Release | undefined =>
     release?.rollbackTo ? deployOf(stack.release(release.rollbackTo)) : release;
   return [currentRelease(stack), ...ofWaiting].every(

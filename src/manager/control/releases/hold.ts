@@ -31,6 +31,7 @@ interface Hold {
 const namedMax = 3;
 
 function holdOf(stack: Stack): Hold | undefined {
+  // A preview, the temporary stack of a pull request, is never held.
   if (previewOf(stack.view, stack.name)) return undefined;
   // The releases of a removed stack stay for a moment.
   if (stack.services.size === 0) return removalHold(stack);
@@ -46,6 +47,7 @@ function holdOf(stack: Stack): Hold | undefined {
 
 /** The hold for lists and dashboards. A stack without automatic deploys has nothing to hold back. */
 export function shownHoldOf(stack: Stack): Hold | undefined {
+  // This table has a row only for such stacks, and for previews.
   return stack.view.table("stack").get(stack.name) && holdOf(stack);
 }
 
@@ -86,6 +88,7 @@ export function droppedHotfixes(before: Stack, after: Stack, rotated: readonly s
   return before.hotfixes().flatMap(({ name, changes }) => {
     const old = before.services.get(name);
     const next = after.services.get(name);
+    // The deploy removes a service that was added by hand, or recreates one that was removed by hand.
     if (!old !== !next && changes[0] === (old ? "added" : "removed"))
       return `${name} was ${changes[0]} manually, and this deploy ${old ? "removes it" : "recreates it"}.`;
     if (!old || !next) return [];
@@ -105,6 +108,7 @@ export function droppedHotfixes(before: Stack, after: Stack, rotated: readonly s
 
 /** The release whose state the stack has. A deploy that has failed and left no trace ends no hold. */
 function standingRelease(stack: Stack, release: Release | undefined): Release | undefined {
+  // `isRequested`: a user asked for this rollback, so it stands. An automatic one counts as the release it returned to.
   if (release === undefined || release.isRequested) return release;
   const { result, changed, rollbackTo, number } = release;
   const isUndone =
@@ -121,7 +125,8 @@ function releaseHold(release: Release | undefined): Hold | undefined {
     return { kind: "rollback", reason: `${origin?.author} rolled it back to release ${rollbackTo}`, sinceMs };
   if (origin?.isDirty && origin.auto === undefined)
     return { kind: "dirty", reason: `${origin.author} deployed uncommitted changes`, sinceMs };
-  // A failed deploy has returned to the hotfix that it found.
+  // A release without `origin` records the manual changes that a deploy found. It stands if that deploy failed and
+  // returned to them.
   if (origin || changed.length === 0) return undefined;
   return { kind: "drift", reason: `someone changed ${listSome(changed, namedMax)}` };
 }
@@ -133,7 +138,7 @@ function driftHold(stack: Stack): Hold | undefined {
   return texts.length === 0 ? undefined : { kind: "drift", reason: `someone changed ${listSome(texts, namedMax)}` };
 }
 
-/** No deploy starts a service that its file lacks. */
+/** A stopped service that the Compose file lacks (an orphan) is no hold, because no deploy would start it. */
 function stopHold(stack: Stack): Hold | undefined {
   const fix = `Run 'skep stack start ${stack.name}', or deploy once without --auto`;
   if (stack.isStopped) return { kind: "stop", reason: "it is stopped", fix };

@@ -40,10 +40,13 @@ export function takeLock(
 ): Denial | undefined {
   const { origin, isRemoval, preview } = request;
   const present = previewOf(tx, id);
+  // The caller's rights cover this name only as a preview (the temporary stack of a pull request).
   const isOnlyCovered = deployerOf(tx)?.manages(id) === false;
   const run = { ...origin, isOfPreview: (preview ?? present) !== undefined || isOnlyCovered, isRemoval };
+  // A CI run with a higher number has deployed already.
   const skipped = supersededText(tx, id, run, nowMs);
   if (skipped) return { skipped };
+  // There is nothing to remove. The run's number is still noted, so that an older run cannot recreate the preview.
   if (isRemoval && (present?.removal || isOnlyCovered)) {
     noteRun(tx, id, run, nowMs);
     return { skipped: present ? `the preview ${id} is already being removed` : `there is no preview ${id}` };
@@ -73,7 +76,8 @@ export function takeLock(
       ...(request.isRun && { isRun: true }),
     }),
   );
-  // A deploy that changes no service makes no other write.
+  // Ends the backoff of sites that still lack a certificate, as the user may have fixed their DNS. It happens here,
+  // because a deploy that changes no service makes no other write.
   for (const service of stack.services.values()) lookAgainAtSites(tx, service.id, nowMs);
   return undefined;
 }
