@@ -141,6 +141,7 @@ async function runVerb(
   checkArity(verb.args, line.args.length, page);
   const command = path.slice(1).join(" ");
   const client = await chooseClient(globals, io, { savedHost: savedHostUse(command, verb) });
+  // Some commands take a host as an argument. If it is given, the usual daemon is not used, and so is not checked.
   if (verb.hostArgumentAt === undefined || line.args.length <= verb.hostArgumentAt) {
     if (verb.anyEngine !== true) await requireSkep(client, io);
     await refuseUnknownToDaemon(command, Object.keys(line.values), client);

@@ -22,13 +22,18 @@ export async function readSavedHost(io: Io): Promise<string> {
   return (await readTextFile(savedHostFile(io.env), io, decodeLeniently).catch(() => "")).trim();
 }
 
-/** Whether `client`, which is that of Docker's current context, has no swarm: neither a running nor a stopped one. */
+/**
+ * Whether `client`, which is that of Docker's current context, has no swarm: neither a running nor a stopped one. In
+ * doubt the answer is no, so that a command meant for a local swarm never goes to the saved host. `acceptsEngine`: the
+ * command also works on a Docker Engine's own swarm.
+ */
 export async function hasNoSwarm(client: Client, context: string, acceptsEngine: boolean, io: Io): Promise<boolean> {
   if (client.address.kind !== "unix") return false;
   for (const path of daemonTraces) if (await io.exists(path)) return false;
   if (context === "default") return true;
   if (io.env["SKEP_ALLOW_ENGINE"] === "1") return false;
   const handshake = await client.negotiate().catch(ignoreCliError);
+  // A socket that does not respond may belong to a stopped Skep daemon, unless it is a desktop engine's.
   if (handshake === undefined) return desktopContext.test(context);
   if (handshake.isSkep) return false;
   return !acceptsEngine || (await client.get<Info>("/info").catch(ignoreCliError))?.Swarm.LocalNodeState === "inactive";

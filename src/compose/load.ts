@@ -140,6 +140,8 @@ export async function loadProject(
   };
   let merged = await mergeDocuments(documents, reading);
   const { targets = [], overrides = new Map<string, Plain>() } = options;
+  // A service that the command line names is switched on together with its profiles. A job that runs only on request is
+  // switched on by its name, and so are the jobs that it depends on.
   const needed = [...targets, ...overrides.keys()]
     .map((key) => serviceIn(merged, key))
     .filter((service) => !reading.isActive(service));
@@ -152,6 +154,8 @@ export async function loadProject(
     outlineOf({ name, tree: normalize(merged, name), allServices: child(merged, "services") }).services,
   );
   const withInputs = chosen && new Set(chosen);
+  // The first merge has told which services there are. A second one applies the added profiles and the flags, and reads
+  // the env files of the chosen services.
   if (needed.length + overrides.size + (withInputs?.size ?? 0) > 0)
     merged = await mergeDocuments(overrides.size > 0 ? [...documents, documentOf(overrides)] : documents, {
       ...reading,

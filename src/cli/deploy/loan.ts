@@ -13,9 +13,10 @@ import { implicitLogins } from "../registry/login.ts";
 import { type ProjectPlan, type ServiceOperation, serviceOperations } from "./decide/operations.ts";
 import type { DeployRequest } from "./request.ts";
 
-/** A new leader has the loan again after this time, for the tasks that it creates by itself. */
+/** The loan is sent again this often, so that a newly elected leader has it for the tasks that it creates by itself. */
 const renewEveryMs = 250;
 
+/** The logins that the leader may use while the command runs, each for one image. */
 export interface Loan {
   readonly stack: string;
   readonly logins: readonly LentLogin[];
@@ -82,14 +83,17 @@ function mayPull({ action, goal, present, pullPolicy }: ServiceOperation): boole
   return action !== "keep" || goal === "one-off" || RunningTasks < Math.max(DesiredTasks, 1);
 }
 
-/** The manager remembers the lookup of a tag, so that a second one costs no pull. */
+/**
+ * The spec's images, with `web:1@sha256:…` reduced to `web:1`. The manager caches the lookup of a tag, so asking about
+ * it again does not count as another pull.
+ */
 function tagsOf(spec: ServiceSpec): readonly string[] {
   const mounted = mountsOf(spec).flatMap(({ Type, Source }) => (Type === "image" && Source ? Source : []));
   const images = [imageOf(spec), ...mounted].filter((image) => parseImage(image) !== undefined);
   return images.map((image) => image.replace(/(:[^/@]+)@.*/, "$1"));
 }
 
-/** A lookup without a login has what the nodes will have later. */
+/** Whether the registry refuses the image with only the logins that the swarm has, but serves it with the user's. */
 async function needsLogin(image: string, auth: string, client: Client): Promise<boolean> {
   if (!isRefusal(image, await queryRegistry(image, undefined, client))) return false;
   return !((await queryRegistry(image, auth, client)) instanceof CliError);

@@ -93,7 +93,11 @@ export async function changeRecord(
   warn(answer.Warnings, io);
 }
 
-/** Returns a spec with the project's current build of this spec's tag. Undefined: the project has none. */
+/**
+ * Returns a spec with the exact image that the project has chosen for this spec's tag, its *current build*, or
+ * undefined if there is none. A choice for this very service comes first, then one for the tag, and then the image that
+ * a service with that tag runs.
+ */
 export function currentBuildOf(
   spec: ServiceSpec,
   members: readonly Service[],
@@ -103,6 +107,8 @@ export function currentBuildOf(
   const users = members.map(({ Spec }) => Spec).filter((each) => buildOf(each).Tag === Tag);
   const running = users.find(({ Name }) => Name === spec.Name) ?? users[0];
   const own = Builds.find((each) => each.Service === spec.Name && each.Tag === Tag);
+  // `Replaces` lists the images that ran when the choice was made. A service with any other image got it later, and
+  // keeps it.
   const shared = Images.find((each) => each.Tag === Tag && (!running || each.Replaces.includes(imageOf(running))));
   const build = own ?? shared;
   if (build === undefined || (running && imageOf(running) === build.Image)) return running;

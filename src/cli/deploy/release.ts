@@ -68,8 +68,11 @@ export async function asRelease(file: ReadStack, request: DeployRequest, phases:
       .catch(async (error: unknown) => {
         throw error instanceof CliError ? await afterFailure(error, lock, options, context) : error;
       });
-    // Such a command fails although it has changed nothing, so it counts as aborted.
+    // Nothing has changed, but the command will fail because a registry could not confirm an image. That says nothing
+    // about the release, so `finally` frees the lock as aborted.
     if (!announced && uncheckedImagesError(serviceOperations(plan)) !== undefined) return { plan, applied };
+    // `after` is set for a service of the file that the command has left alone. The release may then have services that
+    // nobody has watched, so it gets no result from here.
     const isWhole = operationsOf(plan, "leave service").every(({ after }) => after === undefined);
     await lock.release(applied.hasConverged && isWhole ? "converged" : undefined, keptFilesOf(plan, request));
     return { plan, applied };
@@ -100,7 +103,10 @@ export async function readForRelease<T>(
   }
 }
 
-/** Ctrl-C and a lost connection say nothing about the release, and neither does a one-off command. */
+/**
+ * Whether the error counts as a failed release. Ctrl-C and a lost connection do not, nor does a one-off command or a
+ * dry run.
+ */
 function isRefusal(error: unknown, { command, isDryRun }: DeployRequest): boolean {
   const isVerdict = !isTemporary(error) && error instanceof CliError && error.exitCode !== interruptedCode;
   return isVerdict && command !== "run" && !isDryRun;
@@ -158,6 +164,7 @@ async function announce(
   { io }: CommandContext,
 ): Promise<DeployStartResponse | undefined> {
   const rotates = operationsOf(plan, "payload").some(({ action }) => action === "rotate");
+  // `NeedsRelease`: the stack rejects automatic deploys until it gets a new release, even an unchanged one.
   if (!changesServices(plan) && !rotates && !lock.answer.NeedsRelease) return undefined;
   const left = operationsOf(plan, "leave service");
   const Services = [
@@ -184,7 +191,10 @@ async function announce(
   return {};
 }
 
-/** The files that the deployed specs already had. Another service may have sent other files to their directories. */
+/**
+ * By directory: the version of the project files that the deployed services had already, and keep. The leader needs to
+ * know, because another service may have sent other files to the same directory since.
+ */
 function keptFilesOf(plan: ProjectPlan, { command, flags }: DeployRequest): Readonly<Record<string, string>> {
   if (command === "run" || flags["no-recreate"]) return {};
   const mounts = serviceOperations(plan).flatMap(({ role, spec, present }) => {
@@ -216,6 +226,7 @@ async function afterFailure(
   }
   await (hasFailed ? lock.release("failed") : lock.abort());
   const state = await readState(options.stack, error.message, context);
+  // The next step is a fix for the cause, or else the command for a rollback, or else why there is none.
   const step = steps?.fix ?? state.wayBack ?? [state.standing ?? [], steps?.otherwise ?? []].flat().join(" ");
   return new CliError(
     [...lines, ...state.lines, step, state.withData].filter(Boolean).join("\n"),

@@ -28,10 +28,12 @@ export async function startServices(project: Outline, request: StartRequest, con
     if (plan.failures.length > 0) throw new CliError(plan.failures.join("\n"));
     return;
   }
+  // A service that was only created has yet to pull its image, for which the leader borrows the user's registry login.
   const created = request.command === "compose" ? createdSpecs(plan, request, state) : [];
   const loan = await loanFor(project.name, created, context);
   await withLoan(loan, context, (lending) => applyStart(plan, request, lending)).catch(async (error: unknown) => {
-    // A service that stayed stopped after a failure would raise no alarm. One whose step has failed has its problem.
+    // After a failure, the other services are started without waiting, because a stopped service raises no alarm. The
+    // exceptions, `gated`, are unfinished `pre_start` steps and their services: a failed step is reported as a problem.
     if (request.command === "stack" && request.verb === "start" && !(error instanceof StoppedMeanwhile)) {
       const rest = plan.gated.length > 0 ? await makePlan() : plan;
       await startAtOnce(rest, rest.gated, context);

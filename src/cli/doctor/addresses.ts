@@ -18,6 +18,7 @@ export function prefixOf(subnet: string): Cidr["prefix"] {
   return parseRange(subnet)?.prefix ?? 0;
 }
 
+/** `skep0` leads to the tasks, `skn…` are the bridges of overlay networks, and `skw0` is the WireGuard tunnel. */
 export function isSkepDevice(name: string): boolean {
   return /^(skep0$|skn|skw0$)/.test(name);
 }

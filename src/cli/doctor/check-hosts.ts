@@ -60,6 +60,8 @@ export async function checkHosts(
     .flat()
     .filter(({ facts }, at, all) => !all.slice(0, at).some((it) => isSame(it.facts, facts)));
   const direct = await probe(reached, options);
+  // A host behind a cloud's NAT may be unreachable at its private address. It is then probed again at the public
+  // address through which ssh has reached it.
   const outer = atOuterAddresses(reached, direct);
   const context = outer === undefined ? direct : withoutOpenPaths(await probe(outer, options), direct);
   const trials = await mapAtMost(options.triesPool ? reached : [], hostsAtOnce, async ({ target, facts }) => ({

@@ -56,6 +56,7 @@ export async function probePorts(
     const peers = listeners.filter((peer) => peer !== host);
     const targets = [
       ...peers.map(({ dataPathAddress }) => `udp:${dataPathAddress}:${udpPort}`),
+      // The encrypted tunnel uses the port after that of the overlay traffic.
       ...peers.filter(isPublic).map(({ address }) => `udp:${address}:${udpPort + 1}`),
       ...(isStrict ? peers : []).map(({ dataPathAddress }) => `udp:${dataPathAddress}:${udpPort + 1}`),
       ...peers.filter(({ isManager }) => isManager).map((peer) => `tcp:${managerAddress(host, peer)}`),
@@ -121,7 +122,10 @@ export function readDials(stdout: string): ReadonlyMap<string, Dial> {
   return new Map(lines.map(([name = "", result = "", sourcePort = ""]) => [name, { result, sourcePort }]));
 }
 
-/** The largest size under `PLACE udp NUMBER`. The keys `PLACE tcp ADDRESS` and `PLACE tcp PORT` only need to exist. */
+/**
+ * Reads a listener's report, which has a line for each packet. A key such as `wire udp 2` holds the size of the largest
+ * packet from host number 2. For TCP, a key names the sender's address or source port, and only its presence matters.
+ */
 export function readArrivals(stdout: string): ReadonlyMap<string, number> {
   const arrivals = new Map<string, number>();
   for (const [place, protocol, sender, detail] of stdout.split("\n").map((line) => line.split(" "))) {

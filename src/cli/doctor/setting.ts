@@ -32,6 +32,8 @@ export function settingOf(reached: readonly Reached[], options: SettingOptions):
   const nodes = new Map(daemons.flatMap((each) => each.nodes).map((node) => [node.ID, node]));
   const portOf = (address = ""): number | undefined => splitHostPort(address, 0)?.port || undefined;
 
+  // A host whose swarm address is not known gets the one from which it would reach `faced`. That is the first known
+  // address, or else the first host's own: preferably the one at which ssh has reached it.
   const known = ({ target, facts }: Reached): string | undefined =>
     target.address || skepOf(facts)?.info.Swarm.NodeAddr || undefined;
   const [first] = reached;
@@ -49,6 +51,7 @@ export function settingOf(reached: readonly Reached[], options: SettingOptions):
       address,
       dataPathAddress: nodes.get(node?.NodeID ?? "")?.Description.Overlay?.DataPathAddr || address,
       tcpPort: options.tcpPort ?? portOf((asManager ?? managers[0])?.Addr) ?? defaults.tcpPort,
+      // A host outside a swarm may become a manager, so it is checked as one.
       isManager: target.isManager ?? (!isMember(facts) || node?.IsManager === true || asManager !== undefined),
     };
   });
@@ -60,6 +63,8 @@ export function settingOf(reached: readonly Reached[], options: SettingOptions):
   return {
     hosts,
     udpPort:
+      // Only a manager reports the cluster's port. On a worker, Skep's firewall rule for overlay traffic, `guard`,
+      // shows it.
       options.udpPort ?? cluster?.DataPathPort ?? hosts.find(({ guard }) => guard)?.guard?.port ?? defaults.udpPort,
     pools: [options.pools, cluster?.DefaultAddrPool].find((pools) => pools?.length) ?? defaults.pools,
     overlays: [...new Map(subnets)].map(([subnet, name]) => ({ name, subnet })),

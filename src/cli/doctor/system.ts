@@ -147,6 +147,7 @@ export function readSystem({ stdout, directories, startedMs, endedMs }: SystemRu
   const end = Number(text("end"));
   if (!(start > 0 && end > 0)) return undefined;
   const [count, max] = linesOf(text("conntrack")).map(Number);
+  // Skep's firewall drops overlay traffic from all but its peers, with a rule like `udp dport 4789 ip saddr != @peers`.
   const guardedPort = /udp dport (\d+) ip saddr != @peers/.exec(text("guard") ?? "")?.[1];
   const peers = text("peers")?.match(/\d+(\.\d+){3}/g) ?? [];
   // IPv6 gives its blackholes the device lo.
@@ -198,6 +199,7 @@ export function readSystem({ stdout, directories, startedMs, endedMs }: SystemRu
   };
 }
 
+/** The script prints each part of its output below a line `@@NAME`, and omits a part whose command has failed. */
 function partsOf(stdout: string): ReadonlyMap<string, string> {
   const [, ...pieces] = stdout.split(/^@@(.+)\n/m);
   return new Map(pieces.flatMap((name, at) => (at % 2 === 0 ? [[name, pieces[at + 1] ?? ""] as const] : [])));
@@ -218,7 +220,10 @@ function ipv6Of(links: readonly Link[], boundPorts: ReadonlySet<string>): Ipv6Fa
     .find(({ address }) => contains("2000::/3", address));
 }
 
-/** Leaves out the ports that are published on a single address. */
+/**
+ * Reads where NAT sends the published ports: `tcp . 80` for the routing mesh, `tcp . 80 : ADDRESS . PORT` for a host
+ * port, and the engine's DNAT rules. It leaves out the ports that are published on a single address.
+ */
 function translationsIn(mesh = "", hostPorts = "", engine = ""): readonly Translation[] {
   const matches = [
     ...mesh.matchAll(/(tcp|udp) \. (\d+)/g),

@@ -14,6 +14,8 @@ export function dataLines({ Policy, Volumes, LeftOut }: ExplainedData): readonly
 }
 
 function placeText({ Name, Home, Loss, Rejoined, Move }: VolumeRecord): string {
+  // A volume's home is the node that has its data. With `Loss`, that node no longer has it, and with `Rejoined`, it was
+  // lost and another node has joined under its hostname.
   if (Home === undefined) return `${dataName(Name)} has no home node, so its next task starts with an empty volume`;
   const place = `${dataName(Name)} ${Loss || Rejoined ? "was" : "is"} on ${Home.Hostname}`;
   if (Move === undefined) return place;

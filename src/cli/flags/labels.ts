@@ -31,6 +31,7 @@ export async function requireKnownLabels(
   client: Client,
   changes: readonly { readonly spec: ServiceSpec; readonly before?: ServiceSpec | undefined }[],
 ): Promise<void> {
+  // A label with a `level` above 0 came with a later version of Skep, so only such a label can be unknown.
   const added = skepLabels.filter(({ name, level, on }) => {
     const textIn = (each?: ServiceSpec) =>
       (on === "container" ? each?.TaskTemplate?.ContainerSpec : each)?.Labels?.[name];

@@ -36,6 +36,7 @@ type Stored = ReadonlyMap<StackBuild, StoredImage>;
 /** The builds for one platform. */
 type Round = Pick<BakeRequest, "stack" | "platform" | "all" | "bases" | "isQuiet"> & {
   readonly targets: readonly StackBuild[];
+  /** Set if a Dockerfile stage has the name of a base image. The images must then go through the engine's store. */
   readonly clash: string | undefined;
 };
 type PlacedRound = Round & Pick<BakeRequest, "buildx" | "directory">;
@@ -47,6 +48,8 @@ export async function buildImages(request: BuildRequest, docker: DockerCli, cont
     return { ...builds, ...(await findBases(builds, context.io)) };
   });
   await requireCompleteCheckout(new Set(rounds.flatMap(({ bases }) => [...bases.keys()])), context.io);
+  // `memory` is a cache on this machine of the builder and the layers of earlier builds. A builder either exports
+  // images to directories, which can omit the layers that the leader has, or loads them into the engine.
   return withMemory(request.stack, context.io, async (memory) => {
     const attempt = (
       builder: Builder,
@@ -65,11 +68,13 @@ export async function buildImages(request: BuildRequest, docker: DockerCli, cont
     const former = formerImages(rounds, buildx !== undefined, docker);
     const builder = buildx ? { buildx, exportsDirectories: true } : await findBuilder(docker, clash);
     return attempt(builder, former).catch(async (error: unknown) => {
+      // An image or a layer has disappeared before it was uploaded, so everything is exported again.
       if (error instanceof SourceLost) {
         context.io.stderr.write(`Rebuilding: ${error.message}\n`);
         memory.layers.clear();
         return attempt(builder);
       }
+      // The cached builder may be out of date. The build is repeated only if a new lookup finds a different one.
       const present = buildx && error instanceof BuildFailed ? await findBuilder(docker) : builder;
       if (present.buildx === builder.buildx && present.exportsDirectories === builder.exportsDirectories) throw error;
       context.io.stderr.write("Rebuilding: the builder has changed\n");

@@ -61,6 +61,7 @@ function stagesOf(text: string, args: DockerfileUse["args"]): readonly Stage[] {
   const stages: Stage[] = [];
   const values = new Map([...args].filter(([name]) => name.startsWith("TARGET")));
   for (const [keyword = "", ...words] of instructionsOf(text)) {
+    // Moves the leading flags, such as `--from=build`, out of `words`.
     const flags = words.splice(
       0,
       words.findIndex((word) => !word.startsWith("--")),
@@ -97,6 +98,7 @@ function declare(word: string, args: DockerfileUse["args"], values: Map<string, 
 
 /** Yields the words of each instruction, without comments and here-documents. */
 function* instructionsOf(text: string): Generator<string[]> {
+  // The directive "# escape=`" at the top of the file changes the character that continues a line.
   const continuation = /^(?:#.*\r?\n){0,3}#[ \t]*escape[ \t]*=[ \t]*`/i.test(text) ? "`" : "\\";
   let joined = "";
   let documentEnds: string[] = [];
@@ -106,6 +108,7 @@ function* instructionsOf(text: string): Generator<string[]> {
     } else if (/^\s*(#|$)/.test(line)) continue;
     else if (line.endsWith(continuation)) joined += line.slice(0, -1);
     else {
+      // Splits at blanks, except within quotes, after a backslash, and in `<< EOF`.
       const words = `${joined}${line}`.match(/(?:<<-?[ \t]*|\\.|"[^"]*"|'[^']*'|\S)+/g) ?? [];
       joined = "";
       if (/^(RUN|COPY|ADD|ONBUILD)$/i.test(words[0] ?? ""))

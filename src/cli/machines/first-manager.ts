@@ -66,6 +66,7 @@ export async function findAddress({ ssh }: Machine, request: Addresses, io: Io) 
   return {
     /** Undefined: the daemon chooses, because it listens on one address only, or ssh used IPv6 and it may also have IPv4. */
     advertised: mayChoose && isReachedByIpv4 ? reached : undefined,
+    /** The address for the sites' DNS records: the one that ssh has reached, if the node's own is private. */
     forSites: (nodeAddr: string): string => (reached !== undefined && isPrivateAddress(nodeAddr) ? reached : nodeAddr),
   };
 }
@@ -78,7 +79,10 @@ export async function waitUntilReady(client: Client, nodeId: string, io: Io): Pr
     throw new CliError(`${client.host} is a manager, but ${escapeControls(blocker)}. Run: skep doctor ${client.host}`);
 }
 
-/** Returns the start of a command that reaches the host. */
+/**
+ * Saves the host as the default for later commands, depending on `when`. Returns how a command must begin to reach it:
+ * the program's name alone, or with `-H` if another daemon still takes precedence.
+ */
 export async function saveHost(url: string, when: "always" | "if none is saved" | "never", io: Io): Promise<string> {
   const file = savedHostFile(io.env);
   const former = await readSavedHost(io);

@@ -42,11 +42,12 @@ export async function waitForSites(wait: SiteWait): Promise<void> {
   const startMs = io.monotonic();
   const told = new Set<string>();
   let routes = routesIn(wait.convergences);
-  const isOpen = ({ State, Fault }: SiteRoute): boolean =>
+  // Whether the route is still worth waiting for.
+  const isUnsettled = ({ State, Fault }: SiteRoute): boolean =>
     State === "pending" ||
     ((Fault?.Kind === "proxy" || Fault?.Kind === "unreachable") && io.monotonic() - startMs < proxyFaultWaitMs);
-  while (routes.some(isOpen) && io.monotonic() - startMs < withinMs) {
-    const waiting = io.monotonic() - startMs < tellAfterMs ? [] : routes.filter(isOpen);
+  while (routes.some(isUnsettled) && io.monotonic() - startMs < withinMs) {
+    const waiting = io.monotonic() - startMs < tellAfterMs ? [] : routes.filter(isUnsettled);
     for (const line of waiting.map(faultLine).filter((each) => !told.has(each))) {
       told.add(line);
       view.note(line);
@@ -54,7 +55,8 @@ export async function waitForSites(wait: SiteWait): Promise<void> {
     await io.sleep(pollMs, signal);
     routes = routesIn(await poll());
   }
-  // A swarm must stay usable while a host is off.
+  // `unconfirmed` means that some node has not reported on the route, or cannot run the proxy. That is no failure,
+  // because a swarm must stay usable while a host is off.
   const broken = routes.filter(
     ({ State, Fault }) => State !== "ready" && State !== "stopped" && Fault?.Kind !== "unconfirmed",
   );

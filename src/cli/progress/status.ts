@@ -28,6 +28,8 @@ export function progressLine(name: string, convergence: Convergence): ServiceLin
   if (fixed !== undefined) return { name, live: `${fixed}${doing}${detail}`, logged: fixed, states: [fixed], isDone };
   const counts = countText(convergence);
   const isWaiting = Activity?.Step === "waiting";
+  // A key that changes with each tenth of the tasks, and with the phase. A log gets a line for each new key in
+  // `states`.
   const step = `${Math.floor((loggedStepsMax * Done) / Math.max(1, Total))} ${State === "verifying" ? State : isDone}`;
   // Each try of a failing task goes through the same steps.
   if (isFailing && !isWaiting) {

@@ -92,12 +92,15 @@ export async function waitOnService(
 function report(view: ProgressView, name: string, now: Convergence, before: Convergence | undefined): boolean {
   const { State: update = "", Message = "" } = now.Update ?? {};
   const isRollback = update.startsWith("rollback");
+  // The monitor time is Docker's countdown, during which the new tasks must keep running.
   const wasVerifying = before?.MonitorLeftMs !== undefined;
+  // Nothing is printed for these, because `failureOf` turns each into an error.
   if (["held", "port-closed", "slow-start", "update-paused"].includes(now.Reason ?? "")) return false;
   if (now.Reason === "stopped") {
     view.note(`Service ${name} stays stopped until 'skep stack start'`);
     return true;
   }
+  // A canary update pauses once its first tasks run, and waits to be promoted. That ends the wait.
   if (now.Update?.Canary) {
     const { Running, Wanted } = now.Update.Canary;
     view.show([`canaries: ${Running} out of ${Wanted} running`], [], [Message]);

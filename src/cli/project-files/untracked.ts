@@ -51,7 +51,10 @@ export interface MissingFiles {
   readonly contested: readonly string[];
 }
 
-/** `senders`: undefined if nobody has recorded which files were untracked. */
+/**
+ * `names`: the files that the last deploy sent and this checkout lacks. `sent`: all files of that deploy. `senders`:
+ * undefined if nobody has recorded which files were untracked.
+ */
 export async function sortMissing(
   names: readonly string[],
   senders: Senders | undefined,
@@ -70,7 +73,8 @@ export async function sortMissing(
   const untracked = [...(ignored ?? []), ...doubtful.filter((name) => !committed?.has(name))].sort();
   const isRegenerated = regeneratedTest(checkout);
   const senderOf = (name: string): string => senders?.get(name) ?? "";
-  // Files without a sender have all come in one upload. A fresh clone has none of them.
+  // Files without a sender have all come in one upload, and a fresh clone has none of them. So a checkout that still
+  // has some of them, `hasOthers`, is taken to be their sender.
   const isFileHere = (name: string): boolean => (checkout.entries.get(name)?.type ?? "directory") !== "directory";
   const lacksSender = (name: string): boolean => senders === undefined || senders.get(name) === "";
   const hasOthers = sent.some((name) => isFileHere(name) && !git?.tracked.has(name) && lacksSender(name));
@@ -86,6 +90,8 @@ export async function sortMissing(
     const sender = senderOf(name);
     if (sender === "") return checkout.isRequested || hasOthers;
     if (!isBetweenCiJobs(name)) return sender === ownSender;
+    // Between CI jobs, a file is dropped if the flag names it. Otherwise this job must have generated others beside it,
+    // and must either be its sender or cover it with the flag.
     if (checkout.isNamed(name)) return true;
     const mayDecide = sender === ownSender || checkout.isCovered(name);
     return mayDecide && isReplacedInCi(name);

@@ -133,8 +133,10 @@ function wayBack(
   const good = Releases.find(({ Result }) => Result === "converged");
   if (good === undefined) return { standing: "No release has converged yet." };
   if (good === Releases[0]) return {};
+  // Whether the service's spec and all of its tasks are from that release. A job that runs once is never rolled back.
   const isBack = ({ RunsOnce, Release, Running }: ServiceRelease): boolean =>
     RunsOnce || [{ Release }, ...Running].every((each) => each.Release === good.Number);
+  // Whether a later rollback has gone back to this release or past it, so that it is not worth offering.
   const isUndone = (number: number): boolean =>
     Releases.some(
       (each) => each.Result === "converged" && number < each.Number && number >= (each.RollbackTo ?? each.Number),

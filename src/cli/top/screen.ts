@@ -176,6 +176,7 @@ function reasonLines({ board, problems }: Content, id: string | undefined, { row
       .flatMap((line) => wrap(line, columns));
     if (lines.length <= rows) return lines;
   }
+  // The cluster's page has no `id`, and shows all problems.
   const own = problems.filter((problem) => (id ?? problem.id) === problem.id);
   const whole = own.flatMap((problem) => problemLines(problem, columns));
   if (whole.length <= Math.max(0, rows)) return whole;

@@ -68,6 +68,7 @@ export function convertBuilds(
     const namesImage = Boolean(textAt(tree, "image"));
     const isAlwaysBuilt = textAt(tree, "pull_policy") === "build";
     const isWanted = service !== undefined && (buildsAll || isAlwaysBuilt || !namesImage);
+    // buildx reads the section, so its keys must not be reported as ignored.
     if (service) active.at(key).at("build").accept();
     const names = [service?.spec.TaskTemplate.ContainerSpec?.Image, ...itemsOf(child(build, "tags")).map(scalarText)];
     const resolved = withAbsolutePaths(build);
@@ -112,7 +113,7 @@ function platformsOf(build: Tree, service: Tree | undefined): readonly string[] 
   return itemsOf(child(build, "platforms")).flatMap((each) => scalarText(each) || []);
 }
 
-/** Finds a build's secret. A text says why the secret has no content. buildx would build with an empty secret. */
+/** Finds a build's secret, or returns an error message if it has no content. buildx would go on with an empty one. */
 function secretOf(key: string, definition: Tree | undefined, { reading }: Scope): BuildSecret | string {
   if (definition === undefined) return `undefined secret ${quoted(key)}. Add it to the top-level "secrets".`;
   const [file, variable, content] = ["file", "environment", "content"].map((each) => textAt(definition, each));

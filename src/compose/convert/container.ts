@@ -31,6 +31,7 @@ export async function convertContainer(key: string, service: Value, scope: Scope
     Labels: stackLabels(service, scope),
     ...convertCommand(service),
     Hostname:
+      // Only a stack with Swarm's defaults may get a hostname for its health check. The quirk imitates the Docker CLI.
       scope.defaults === "compose" || scope.reading.quirks?.has("hostname")
         ? service.at("hostname").text
         : convertHostname(key, service),
@@ -83,7 +84,7 @@ function convertEnvironment(owner: Value): readonly string[] {
     .sort();
 }
 
-/** A malformed hook makes its key unsupported, which a project may have accepted. */
+/** A malformed hook is no error. Its whole key is reported as unsupported, which the user may have accepted already. */
 function expandHooks(list: Value, { reading }: Scope): readonly Value[] {
   try {
     return list.items.map((hook) => {
@@ -130,7 +131,10 @@ function builtImage(key: string, service: Value, scope: Scope): string {
   return `${scope.name}-${key}`.toLowerCase();
 }
 
-/** The name of a service leads only to healthy tasks. A healthcheck can use it only if it is the task's host name. */
+/**
+ * A service's name resolves only to healthy tasks, so a health check such as `curl http://web` in `web` could never
+ * pass. That name therefore becomes the container's hostname, unless the file sets one.
+ */
 function convertHostname(key: string, service: Value): string | undefined {
   const given = service.at("hostname").text;
   const check = service.at("healthcheck");

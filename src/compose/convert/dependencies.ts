@@ -13,7 +13,10 @@ export interface Dependency {
   readonly isRequired: boolean;
   /** Whether new tasks of the dependency also replace the tasks of the dependent service. */
   readonly restarts: boolean;
-  /** The dependent service is its sidecar, which waits on the node. The owner may not get ready without it. */
+  /**
+   * The dependent service is a sidecar of this dependency, and waits for it on the node. The deploy must not wait for
+   * this owner first, because it may not get ready without its sidecar.
+   */
   readonly isOwner?: boolean;
 }
 
@@ -41,7 +44,8 @@ export function startOrder(scope: Scope): ReadonlyMap<string, readonly Dependenc
         visit(other, chain);
         return [dependency];
       }
-      // The Docker CLI never reads a plain list. So stacks with such faults are in use.
+      // The Docker CLI ignores a plain `depends_on` list, so working stacks have cycles and unknown names in it. That
+      // is an error only if the dependency is required to be healthy or complete.
       if (dependency.isRequired && dependency.condition !== "service_started") entry.refuse(fault);
       const instead = `${key} starts without waiting: ${fault}`;
       // `links` and `volumes_from` imply a dependency, and still have their own effect.
@@ -50,7 +54,8 @@ export function startOrder(scope: Scope): ReadonlyMap<string, readonly Dependenc
       return entry.accept() ?? [];
     });
     const service = scope.root.at("services").at(key);
-    // `container:NAME` implies no entry in `depends_on`.
+    // A service also waits for those whose namespaces or volumes it shares. `depends_on` lacks them if the file names
+    // them as `container:NAME`.
     const owners = sharingOf(service, scope)?.named ?? [];
     const sources = service.at("volumes_from").items.flatMap((line) => volumeSourceOf(line, scope)?.key ?? []);
     const all = new Map(dependencies.map((each) => [each.service, each]));

@@ -16,7 +16,10 @@ interface Link {
   readonly serviceCount: number;
 }
 
-/** Two paths that show writes are linked if they overlap, or if one service mounts both. */
+/**
+ * Only project paths count that some service may write, directly or through a parent or child (`showsWrites`). Two of
+ * them are linked if they overlap, or if one service mounts both. A set with one service or one path needs no link.
+ */
 export function linkedPathsOf(services: Tree | undefined, layout: ProjectLayout): readonly (readonly string[])[] {
   const showsWrites = (path: string) => layout.projectPaths.has(path) && pathRoleOf(path, layout).showsWrites;
   let links: readonly Link[] = [];

@@ -32,7 +32,8 @@ export function warnOfLocalData(
   }
   for (const [, volume] of root.at("volumes").entries) {
     const keys = [...(users.get(textAt(volume.tree, "name")) ?? [])];
-    // Services with one task meet on the volume's home. Other tasks may be placed before the volume has a home.
+    // Services with one task all run on the node that has the volume's data, its *home*. The tasks of a larger service
+    // may be placed before the volume has a home.
     const spread = keys.find((key) => spreadsTasks(services.get(key)?.spec, defaults));
     const other = keys.find((key) => key !== spread);
     if (spread && other)
@@ -48,6 +49,7 @@ export function projectDirectoriesOf({ root, reading }: Scope): ReadonlyMap<stri
   const mounts = mountTreesOf(root.tree);
   const directories = new Map<string, string>();
   for (const source of mounts.map((mount) => child(mount, "source"))) {
+    // Only a bind mount has `typed`, the path as the file writes it. `value` is the absolute path.
     if (source?.kind !== "scalar" || source.typed === undefined) continue;
     const path = String(source.value);
     if (path.startsWith(`${reading.directory}/`)) directories.set(path, path.slice(reading.directory.length));

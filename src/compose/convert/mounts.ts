@@ -44,7 +44,10 @@ function convertMount(mount: Value, scope: Scope): Mount {
   };
 }
 
-/** In the short form an option has the line and the key of its mount. So "ignored" alone would mean the whole mount. */
+/**
+ * Warns of options without effect. The messages say "only", because in the short form an option has the line and the
+ * key of its mount, and "ignored" alone would seem to mean the whole mount.
+ */
 function warnOfOptions(mount: Value, type: MountType, { selinuxWarnings }: Scope): void {
   const bind = mount.at("bind");
   const volume = mount.at("volume");
@@ -57,6 +60,7 @@ function warnOfOptions(mount: Value, type: MountType, { selinuxWarnings }: Scope
 }
 
 function absoluteTarget(target: string, mount: Value): string {
+  // `/data`, a Windows path such as `C:\data`, or a template.
   if (/^([/\\]|[a-zA-Z]:\\|\{\{)/.test(target)) return target;
   return mount.refuse(`the path in the container must start with /, not ${quoted(target)}`);
 }
@@ -106,7 +110,10 @@ export interface StackVolume {
   readonly request: object;
 }
 
-/** The project's own volumes that no task would create. A name with a template stands for those of tasks. */
+/**
+ * The project's own volumes that no service mounts. One with a template in its name is skipped, as only a task can
+ * expand it.
+ */
 export function convertUnusedVolumes(scope: Scope): readonly StackVolume[] {
   return scope.root.at("volumes").entries.flatMap(([, volume]) => {
     const name = resourceName(volume);
@@ -140,6 +147,7 @@ function volumesFromMounts(service: Value, scope: Scope, seen: Set<Value>): read
       ...volumesFromMounts(sourceService, scope, seen),
       ...sourceService.at("volumes").items.map((each) => convertMount(each, scope)),
     ];
+    // Mounts without a source, such as anonymous volumes, cannot be shared through the spec.
     return inherited.filter(({ Source }) => Source).map((mount) => (isReadOnly ? { ...mount, ReadOnly: true } : mount));
   });
 }

@@ -75,7 +75,10 @@ function isEmptyVariable(payload: Value, { defaults, reading }: Scope): boolean 
   return defaults === "compose" && payloadVariable(payload.tree, reading) === "";
 }
 
-/** For a whole file, it includes those that no service uses, as Docker does. Some programs find them by their labels. */
+/**
+ * The stack's secrets or configs. As in Docker, a deploy of the whole file includes those that no service uses, because
+ * some programs find them by their labels. `scope.withInputs` limits them to those of the selected services.
+ */
 export async function convertPayloads(kind: PayloadKind, scope: Scope): Promise<readonly StackPayload[]> {
   const payloads = new Map<string, StackPayload>();
   const services = scope.root.at("services").entries;
@@ -108,7 +111,10 @@ export async function convertPayloads(kind: PayloadKind, scope: Scope): Promise<
   return [...payloads.values()];
 }
 
-/** Returns the names in the labels of sites. If an emptied file counted as unused, its old passwords would stay. */
+/**
+ * The secrets or configs that the service's site labels name, such as a file of passwords. They count as used, so an
+ * empty one is an error. If it were skipped as unused, its old passwords would stay valid.
+ */
 function namedBySites(kind: PayloadKind, service: Value): readonly (string | undefined)[] {
   const labels = service.at("deploy").at("labels");
   return sitePayloads.flatMap((each) => (each.kind === kind ? labels.at(each.label.name).text : []));
@@ -135,7 +141,7 @@ async function payloadSpec(payload: Value, scope: Scope): Promise<StackPayload["
     : payload.ignore(`no service uses it, and ${lack}`, "unused and empty");
 }
 
-/** `lack` explains empty data. */
+/** `source` is the key that the content comes from, and `lack` the message to give if `data` is empty. */
 async function payloadContent(
   payload: Value,
   { reading }: Scope,

@@ -64,7 +64,10 @@ function portConfigs(port: Value, HostIP: string, context: Context): readonly Po
   }));
 }
 
-/** Leaves out an address that another entry of the same port covers. */
+/**
+ * Leaves out an address that a wider entry of the same port covers, as `80:80` covers `127.0.0.1:80:80`. The routing
+ * mesh has no IPv6, so an IPv6 address is dropped if the port also has IPv4, and is otherwise published in host mode.
+ */
 function withUsableAddresses(given: readonly Published[]): readonly Published[] {
   const addresses = new Map<string, Set<string | undefined>>();
   for (const { config } of given)
@@ -90,6 +93,7 @@ const isIpv6 = ({ HostIP = "" }: PortConfig): boolean => HostIP.includes(":");
 const routeOf = ({ PublishedPort, TargetPort, Protocol, PublishMode }: PortConfig): string =>
   `${PublishedPort}:${TargetPort}/${Protocol} ${PublishMode}`;
 
+/** Refuses a port of the routing mesh that is taken. One service may publish it on several addresses for one target. */
 function reservePort(each: Published, taken: TakenPorts): void {
   const { service, port, config } = each;
   if (config.PublishMode === "host" || config.PublishedPort === 0) return;

@@ -12,9 +12,11 @@ export function projectPathsOf({ reading }: Scope, services: Tree | undefined): 
   const mounts = entriesOf(services).flatMap(([, service]) => mountTreesIn(service));
   const paths = new Map<string, string>();
   for (const source of mounts.map((mount) => child(mount, "source"))) {
+    // Only a bind mount has `typed`, the path as the file writes it. `value` is the absolute path.
     if (source?.kind !== "scalar" || source.typed === undefined || source.typed.startsWith("~")) continue;
     const path = String(source.value);
     const relative = relativePath(reading.directory, resolvePath("/", path));
+    // A relative path always counts, even `../conf`. An absolute one counts only inside the project directory.
     if (!source.typed.startsWith("/") || (reading.directory !== "/" && !relative.startsWith("..")))
       paths.set(path, relative);
   }

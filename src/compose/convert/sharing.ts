@@ -10,7 +10,9 @@ type Namespace = keyof typeof namespaceKeys;
 export interface Sharing {
   /** The key of the service that it runs beside. */
   readonly owner: string;
-  /** The keys of all services that it names. The others are owners of the owner. */
+  /**
+   * The keys of the services that its shared namespaces name: the owner, and any whose namespace the owner has joined.
+   */
   readonly named: readonly string[];
   readonly options: readonly SidecarOption[];
   /** For errors. */
@@ -23,7 +25,9 @@ export function sharingOf(service: Value, scope: Scope): Sharing | undefined {
     const key = sharedWith(service, namespace, scope);
     return key === undefined ? [] : { namespace, key, value: service.at(namespaceKeys[namespace]) };
   });
-  // A sidecar can pass on a namespace that it has joined itself.
+  // A service can run beside only one owner, which must offer every namespace that it asks for. An owner offers its
+  // own, and those that it has joined itself: with `pid: service:app` and `network_mode: service:vpn`, the owner is
+  // `app` if that also has the network of `vpn`.
   const offers = (owner: string, { namespace, key }: (typeof asked)[number]): boolean =>
     owner === key || sharedWith(scope.root.at("services").at(owner), namespace, scope) === key;
   const chosen = asked.find(({ key }) => asked.every((each) => offers(key, each))) ?? asked[0];

@@ -60,7 +60,7 @@ export interface Stack {
   readonly writtenPaths: ReadonlyMap<string, string>;
   /** The `projectPaths` of all profiles. */
   readonly allProjectPaths: ReadonlyMap<string, string>;
-  /** Each set belongs on one node. */
+  /** Sets of bind-mounted paths through which services exchange files. Each set must be on one node. */
   readonly linkedPaths: readonly (readonly string[])[];
 }
 
@@ -71,6 +71,8 @@ export async function convertStack(
   buildsAll = false,
   defaults: Defaults = "swarm",
 ): Promise<Stack> {
+  // The engine's default bridge has no DNS and no routing mesh. Published ports always move its services to the stack's
+  // network. For `links`, the file is converted both ways, and the deploy chooses.
   const forPorts = mustLeaveBridge(project.tree, "ports");
   const forLinks = !forPorts && defaults === "compose" && mustLeaveBridge(project.tree, "links");
   const stack = await convert(project, name, { buildsAll, defaults, leavesBridge: forPorts });
@@ -127,7 +129,8 @@ async function convert(
     spec: withLiteralBraces(service.spec, scope),
   }));
   const fixedAddresses = [...scope.fixedAddresses.values()].map(({ ip }) => ip).sort();
-  // Loading has applied the name, and the specification gives the version no meaning.
+  // Reading a key marks it as known, so that it gets no warning. Loading has applied the name, and the specification
+  // gives the version no meaning.
   for (const key of ["name", "version"]) root.at(key);
   root.warnOfUnread();
   const layout = { projectPaths: projectPathsOf(scope, allServices), writtenPaths: writtenPathsOf(allServices) };

@@ -32,6 +32,8 @@ export function checkTemplates(
       );
     literals.add(text);
   };
+  // With Compose's defaults, braces in a value are always plain text. With Swarm's, they are plain text only if they
+  // form no valid template and mention no field of a swarm.
   if (defaults === "swarm") for (const tree of values) check(tree, true);
   // Braces are not valid in a name, so there they can only mean a template.
   for (const tree of names) check(tree, false);

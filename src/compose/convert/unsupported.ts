@@ -7,7 +7,7 @@ import type { Value } from "./value.ts";
 /** Each message has the file, the line and the key, and says what happens instead. */
 export function unsupportedKeys(root: Value): readonly string[] {
   const messages = root.ignored().flatMap(({ path, value, instead }) => {
-    // Sections and the names in them alternate.
+    // Drops the names from the path: `services.web.networks.back.mac_address` → `services.networks.mac_address`.
     const key = path.filter((_, at) => at % 2 === 0).join(".");
     return changesBehaviour.get(key)?.(value) ? `${placeText(value.place)}: ${instead}` : [];
   });
@@ -17,6 +17,7 @@ export function unsupportedKeys(root: Value): readonly string[] {
 type Test = (value: Value) => boolean;
 
 const always: Test = () => true;
+/** The key matters unless it is empty or has one of these harmless values. */
 const unless =
   (...defaults: readonly string[]): Test =>
   ({ text }) =>

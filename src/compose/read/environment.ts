@@ -115,12 +115,14 @@ function requireSameValues(
   );
 }
 
+/** A name without a value, such as `- DEBUG`, takes the value of that variable. */
 function inherited(pairs: Tree | undefined, { lookup }: Variables): Tree | undefined {
   return (
     pairs && mapChildren(pairs, (value, name) => (isNull(value) ? scalar(value.place, lookup(name) ?? null) : value))
   );
 }
 
+/** Imitates the Docker CLI, which also fills an empty value, such as `DEBUG=`, from that variable. */
 function resolveVariables(pairs: Tree | undefined, { lookup }: Variables): Tree | undefined {
   return (
     pairs &&
@@ -150,6 +152,7 @@ async function mergeEnvFiles(
     for (const [name, value] of read) values.set(name, value);
   }
   const fromFiles = [...values].map(
+    // A value that the service overrides is only a placeholder, so invalid bytes in it are no error.
     ([name, value]) => [name, scalar(value.place, child(own, name) ? "" : usedText(value))] as const,
   );
   return mapping(sources.place, [...fromFiles, ...entriesOf(own)]);

@@ -26,6 +26,8 @@ export async function locateProject(given: Location, start: ReadContext) {
   const variablesIn = async (directory: string, lookup: Lookup) =>
     skipsDotenv ? lookup : withDotenv(envFiles, { ...start, directory, lookup });
   const base = resolvePath(start.directory, projectDirectory ?? ".");
+  // `.env` is read twice: first in the starting directory, where it may set COMPOSE_FILE, and then in the project's
+  // directory, which is known only once the files are.
   const early = given.paths.length > 0 ? start.lookup : await variablesIn(base, start.lookup);
   const listed = early("COMPOSE_FILE") || undefined;
   const named =
@@ -33,6 +35,7 @@ export async function locateProject(given: Location, start: ReadContext) {
   const paths = named ?? (await defaultPaths(base, findsProject === true, start));
   const directory = projectDirectory === undefined ? directoryOf(resolvePath(start.directory, paths[0] ?? "-")) : base;
   const lookup = await variablesIn(directory, findsProject ? early : start.lookup);
+  // The override file, if it was picked up without being named on the command line.
   const override =
     given.paths.length === 0 && stackNames.map(overrideOf).includes(paths[1] ?? "") ? paths[1] : undefined;
   return { paths, override, sources: paths.map(sourceOf), envFiles, directory, lookup };

@@ -6,6 +6,7 @@ import { itemsOf, list, scalar, scalarText, type Tree, textAt, toTree, withDefau
 import { type Context, preprocessed, refuseValue, type Shape, setOf, silentlyIgnored, struct } from "./shape.ts";
 import { address, integer, oneOf, single, text } from "./values.ts";
 
+/** What each port of a range costs of the budget that limits how far a file may expand. */
 const valuesPerPort = 4;
 
 const longPort = struct(

@@ -17,21 +17,28 @@ import { closureOf } from "./keys.ts";
 
 export type JobFacts = Omit<ProjectState, "declared">;
 
-/** For a job that is no `pre_start` step. */
+/**
+ * Whether the job's spec belongs to a release that is not in effect. Not for `pre_start` steps, which have other rules.
+ */
 export function isOutOfEffect(job: Service, state: JobFacts): boolean {
   const { Releases } = state.history;
   const own = releaseThatSent(job, Releases);
   if (own === undefined) return false;
   const waiting = servicesWaitingFor(job, state);
   if (waiting.length > 0) return waiting.every((each) => isAheadOf(each, job, own, state));
+  // No service waits for the job, so only the history of releases can tell.
   if (isUndone(own, Releases)) return !isConfirmed(own, Releases);
   if (own.Result !== "failed" && own.Result !== "rolled back") return false;
-  // The services that wait for a failed job may be new ones, which its deploy never created.
+  // The job's deploy has failed, and the services that wait for it may be new ones, which that deploy never created. So
+  // the job is out of effect if an earlier release is still current, or if one succeeded and the job has not completed.
   const earlier = Releases.filter(({ Number }) => Number < own.Number);
   return earlier.some(({ Current, Result }) => Current || (isUnfinished(job, state) && Result === "converged"));
 }
 
-/** Other jobs may stand between the two. They show nothing, because they can be ahead themselves. */
+/**
+ * The long-running services that wait for the job, directly or through other jobs. Jobs are left out of the result:
+ * they can be ahead themselves, so they do not show which release is in effect.
+ */
 function servicesWaitingFor(job: Service, { members, history }: JobFacts): readonly Service[] {
   const dependentsOf = (name: string) =>
     members.filter((each) => !each.Placeholder && awaitedBy(each, history).includes(name));
@@ -41,9 +48,11 @@ function servicesWaitingFor(job: Service, { members, history }: JobFacts): reado
   return jobs.flatMap(dependentsOf).filter(({ Spec }) => !isJob(Spec));
 }
 
+/** Whether the job is ahead of this service. `own`: the release that sent the job. */
 function isAheadOf(service: Service, job: Service, own: StackRelease, state: JobFacts): boolean {
   const { Releases, Services } = state.history;
   if (isUnfinished(job, state) && isUnfinishedAhead(job, service, state)) return true;
+  // `had` is the number of the release that has the service's present spec, or 0 if none has it.
   const { Release: had = 0, SentBy } = Services.find(({ ID }) => ID === service.ID) ?? {};
   // After a rollback of the stack, a manual change can return the service to the job's release.
   if (SentBy === own.Number) return false;
@@ -78,6 +87,7 @@ function standingDeploys(releases: readonly StackRelease[]): readonly StackRelea
   for (const release of releases) {
     if (release.Number > newest) continue;
     if (release.RollbackTo !== undefined) newest = release.RollbackTo;
+    // A release without an author is not a deploy. It only records the state that the next deploy found.
     else if (release.Author !== undefined) standing.push(release);
   }
   return standing;
@@ -94,6 +104,7 @@ export function releaseThatSent(service: Service, releases: readonly StackReleas
   );
 }
 
+/** Whether it is a job without a schedule that lacks some completions since it was last sent. */
 export function isUnfinished(service: Service, state: JobFacts): boolean {
   const { Spec } = service;
   if (!isJob(Spec) || Spec.Labels?.["skep.cron"] !== undefined) return false;
@@ -111,6 +122,7 @@ export function attemptsOf(job: Service, state: JobFacts) {
 
 export const tasksOf = ({ ID }: Service, { tasks }: JobFacts) => tasks.filter(({ ServiceID }) => ServiceID === ID);
 
+/** The names of the services that this service waits for. */
 export function awaitedBy(service: Service, { Services }: StackHistory): readonly string[] {
   return Services.find(({ ID }) => ID === service.ID)?.After ?? [];
 }

@@ -36,7 +36,10 @@ export function chooseMembers<T extends Pick<Service, "Spec">>(
   return members.filter(({ Spec }) => isChosen(keyOf(Spec)) || isChosen(ownerKeyOf(Spec, services, members)));
 }
 
-/** The key of the service or, for a `pre_start` step, of its owner. Only the file knows a key that the swarm's name alters. */
+/**
+ * The key of the service or, for a `pre_start` step, of the service that it precedes: `web` for both `shop_web` and
+ * `shop_web-pre-start-1`. The file is consulted first, because a name in the swarm may be an altered form of the key.
+ */
 export function ownerKeyOf(
   spec: ServiceSpec,
   services?: Outline["services"],
@@ -44,11 +47,15 @@ export function ownerKeyOf(
 ): string {
   const owner = spec.Labels?.[preStartOfLabel] ?? spec.Name?.replace(stepSuffix, "");
   const [key] = [...(services ?? [])].find(([, { name }]) => name === spec.Name || name === owner) ?? [];
+  // If the file does not have the service, a step takes its key from its owner in the swarm.
   const { Spec = spec } = (key === undefined && isStep(spec) && members.find((each) => each.Spec.Name === owner)) || {};
   return key ?? keyOf(Spec).replace(stepSuffix, "");
 }
 
-/** A name that was shortened has lost its suffix, so such a step has a label. */
+/**
+ * Whether it is the job of a `pre_start` step. A long name loses its suffix when it is shortened, so a label marks that
+ * step.
+ */
 export function isStep(spec: ServiceSpec): boolean {
   return spec.Labels?.[preStartOfLabel] !== undefined || stepSuffix.test(keyOf(spec));
 }

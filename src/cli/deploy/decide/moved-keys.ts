@@ -38,7 +38,7 @@ export interface Receiver {
   /** The namespaces that a deployed service shares with it, or has shared so far. */
   readonly shares: ReadonlySet<SidecarOption>;
   readonly aliases: ReadonlySet<string>;
-  /** The names of the deployed services. */
+  /** The names of the services that the command deploys, and whose keys the receiver therefore takes from the file. */
   readonly givers: ReadonlySet<string>;
 }
 
@@ -141,7 +141,7 @@ export function keptKeyWarnings(
   });
 }
 
-/** The name of a service by the ID of a port, or by the label of the site. */
+/** Maps a port's ID or a site label to its *origin*: the service under which the Compose file declares it. */
 type Origins = ReadonlyMap<string, string>;
 
 /** Gives `base` the file's ports and site where their origin is deployed, and the present ones elsewhere. */
@@ -159,11 +159,14 @@ function withPortsAndSite(
     ...[...inSwarm].filter(([, origin]) => !isDeployed(origin)),
     ...[...inFile].filter(([, origin]) => !present || isDeployed(origin)),
   ]);
+  // A port or label is *taken* from the file if its origin is deployed, or if the owner is new. If that holds for all
+  // of them, nothing has to be mixed with the present spec.
   const isTaken = (id: string): boolean => inFile.has(id) && (!present || isDeployed(inFile.get(id) ?? ""));
   const isWhole = [...inFile.keys(), ...origins.keys()].every(isTaken);
   const Ports = isWhole ? portsOf(spec) : mixPorts(portsOf(spec), portsOf(present), origins, isTaken);
   const site = isWhole ? siteLabelsOf(spec) : mixSite(spec, present, origins, isTaken);
-  // By default, the label follows from the public ports.
+  // The default of the client address label depends on whether a port is public. So the file's value applies only if
+  // the resulting ports agree with the file on that.
   const hasPublic = (ports: readonly PortConfig[]) => ports.some(({ HostIP }) => !isLoopbackOnly(HostIP));
   const source = hasPublic(Ports) === hasPublic(portsOf(spec)) ? spec : present;
   const address = source?.Labels?.[clientAddressLabel];
@@ -241,6 +244,7 @@ function mixSite(
 }
 
 const isSiteLabel = (label: string): boolean => label.startsWith(httpRoutes.name);
+/** Origins are stored for each port, and for the routes label on behalf of all labels of the site. */
 const isTracked = (id: string): boolean => id === httpRoutes.name || !isSiteLabel(id);
 const siteLabelsOf = (spec: ServiceSpec | undefined) =>
   Object.entries(spec?.Labels ?? {}).filter(([label]) => isSiteLabel(label));

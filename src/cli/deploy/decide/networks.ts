@@ -11,6 +11,7 @@ export function missingNetworks({ networks }: Stack, all: readonly Network[]): r
 
 /** Refuses a missing external network, and names the options that an existing network does not have. */
 export function networkFindings(stack: Stack, request: DeployRequest, all: readonly Network[]): Findings {
+  // A network's own `request` is the one that creates it, so an external network has none.
   const refusals = missingNetworks(stack, all).flatMap(({ name, origin, request }) =>
     request ? [] : `${origin}: network "${name}" is declared as external, but ${missingNetworkText(name, all)}`,
   );

@@ -20,7 +20,9 @@ export interface ProjectPlan extends Findings {
   readonly operations: readonly Operation[];
   /** The IDs of the secrets and configs that exist already, by `payloadKey`. */
   readonly payloadIds?: ReadonlyMap<string, string>;
-  /** Whether the data is saved first, if the leader finds that the deploy may migrate it. */
+  /**
+   * Whether to take a restore point, a backup of the data, if the leader finds that the deploy may migrate that data.
+   */
   readonly takesPoint?: boolean;
 }
 
@@ -32,7 +34,10 @@ export type Operation = { readonly name: string; readonly reasons: readonly stri
   | {
       readonly type: "remove service";
       readonly id: string;
-      /** Present: its tasks stop before the next wave is removed, and its retained volumes are released. */
+      /**
+       * Set if services are removed in order, a group (*wave*) at a time. The service's tasks then stop before the next
+       * wave is removed, and its retained anonymous volumes are released.
+       */
       readonly wave?: number;
       /** Present: its routes pass to other services, so it is not removed first. */
       readonly succession?: Succession | undefined;
@@ -59,9 +64,13 @@ export interface Succession {
   readonly rivals: readonly string[];
 }
 
+/** Creates, updates, replaces or keeps one service. `Trial` has its new spec and the leader's dry run of it. */
 export interface ServiceOperation extends Trial {
   readonly type: "service";
-  /** The deploy waits only for a service that is to run. The others wait for their dependencies all the same. */
+  /**
+   * The state in which the command leaves the service: `stopped` is for `compose create`, and `one-off` for the task of
+   * `compose run`. The deploy waits only for `running`, but every service waits for its own dependencies.
+   */
   readonly goal: "running" | "stopped" | "one-off";
   /** For the goal `one-off`: the spec of that task. */
   readonly oneOffSpec?: ServiceSpec;

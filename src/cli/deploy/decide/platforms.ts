@@ -10,8 +10,9 @@ export function needsPlatform({ spec }: Candidate): boolean {
 }
 
 /**
- * With the key `platform`, the nodes emulate it if none has it. A service keeps its emulation when such a node joins,
- * because its data and its project may be on another one. Without `nodes`, only that applies.
+ * Turns on emulation if the file sets `platform` and no node has that platform. A service stays emulated when a
+ * matching node joins later, because its data and the rest of its project may be on another node. If `nodes` is empty,
+ * only a service that is emulated already stays so.
  */
 export function withEmulation(candidate: Candidate, nodes: readonly Node[]): Candidate {
   const { platform, spec, present } = candidate;
@@ -23,6 +24,7 @@ export function withEmulation(candidate: Candidate, nodes: readonly Node[]): Can
 /** Undefined: each service can run on some node. */
 export function platformError(candidates: readonly Candidate[], nodes: readonly Node[]): string | undefined {
   const offered = [...new Set(nodes.map((node) => buildPlatformOf(platformOf(node))))].join(" and ");
+  // Two cases need no error of their own: a `pre_start` step with its service's image, and an emulated service.
   const lines = candidates.flatMap(({ origin, spec, platform, precedes }) => {
     if (
       !needsNode(spec) ||

@@ -48,6 +48,8 @@ function planDown(project: Outline, request: RemovalRequest, snapshot: RemovalSn
   // An object keeps the project's label after the file has declared it external.
   const external = project.externalObjects ?? snapshot.record?.externalObjects;
   const own = objects.filter(({ kind, name }) => !external?.includes(`${kind} ${name}`));
+  // Objects are removed only with the last service. One of them stores the project's record, which remembers its images
+  // and volumes for the next `up`, so it stays unless the volumes are deleted too.
   const unused = staying ? [] : own.filter(({ id }) => deletesVolumes || id !== recordId);
   return {
     operations: [
@@ -71,7 +73,10 @@ function chooseRemoved(project: Outline, { targets, prunes }: RemovalRequest, me
   );
 }
 
-/** The next `up` must not upgrade a database just because its tag has moved. `--rmi` affects only the named services. */
+/**
+ * Saves the services' images in the project's record, so that the next `up` does not upgrade a database just because
+ * its tag has moved. `--rmi` forgets them again, but only for the named services if there are any.
+ */
 function keepImages(
   { name, services }: Outline,
   { targets, rmi }: RemovalRequest,

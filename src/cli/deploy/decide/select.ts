@@ -10,7 +10,8 @@ import { type Receiver, receiversOf } from "./moved-keys.ts";
 /**
  * - `deploy`: the service becomes what the file says.
  * - `run`: it is prepared for a one-off task, and keeps its spec.
- * - `receive`: it takes only the keys that the conversion has moved to it from a deployed service.
+ * - `receive`: it is not selected, but its spec holds settings of a service that is, and only those change. For
+ *   example, a sidecar's ports are published by the service whose network it shares.
  * - `leave`: nothing about it changes.
  */
 export type Role = "deploy" | "run" | "receive" | "leave";
@@ -22,12 +23,13 @@ export interface Selection {
   /** The services with the roles `deploy` and `run`, and their networks. */
   readonly stack: ReadStack;
   readonly receivers: readonly Receiver[];
-  /** The members that the command may prune. */
+  /** The stack's services in the swarm that the file does not have, and that the command may therefore prune. */
   readonly orphans: readonly Service[];
 }
 
 /** Selects from the converted file, because the conversion moves keys between services. */
 export function select(file: ReadStack, request: DeployRequest, members: readonly Service[]): Selection {
+  // These keys are the services' names in the Compose file, such as `web` for `shop_web`.
   const keys = selectedKeys(request, file.outline.services);
   const ownRole = ({ key, precedes }: StackService): Role => {
     if (keys && !keys.includes(key)) return "leave";
@@ -41,6 +43,7 @@ export function select(file: ReadStack, request: DeployRequest, members: readonl
     .map((each) =>
       request.command === "run" && roles.get(each.name) === "deploy" ? notScaledDown(each, members) : each,
     );
+  // The deployed services, whose settings may have to be passed on to a service with the role `receive`.
   const givers = request.flags["no-recreate"] ? [] : services.filter(({ name }) => roles.get(name) === "deploy");
   const receivers = keys ? receiversOf(givers, file, members).filter(({ name }) => roles.get(name) === "leave") : [];
   for (const { name } of receivers) roles.set(name, "receive");

@@ -26,6 +26,7 @@ export function missingServices(
     declared.find((each) => each.name === name)?.after ??
     [...Uncreated, ...Services].find(({ Name }) => Name === name)?.After;
   const leftOut = Uncreated.map(({ Name }) => Name);
+  // Without the Compose file, `services` is undefined, and only the services that a failed deploy left out are known.
   const whole = services ? declared.flatMap(({ name, isActive }) => (isActive ? name : [])) : leftOut;
   const fix = command === "compose" ? `'skep compose -p ${stack} up -d' creates it` : "deploy again to create it";
   return new Map(

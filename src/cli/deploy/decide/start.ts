@@ -17,10 +17,13 @@ import { startWaves } from "./waves.ts";
 
 export interface StartPlan extends Findings {
   readonly name: string;
-  /** The services whose containers `docker stop` holds. */
+  /** The services with a container that a user has stopped with `docker stop`, which `start` resumes. */
   readonly held: readonly Service[];
   readonly operations: readonly StartOperation[];
-  /** Orphans that share the project's data start last and alone, so that the leader can refuse one that was renamed. */
+  /**
+   * The stopped services that the file no longer has, but that write the same data as one that it has. Each starts last
+   * and alone, so that the leader can refuse it if it is just the former name of a renamed service.
+   */
   readonly orphans: readonly StartOperation[];
   /** The names of the services that wait for a `pre_start` step, and of those steps. */
   readonly gated: readonly string[];
@@ -28,7 +31,7 @@ export interface StartPlan extends Findings {
   readonly failures: readonly string[];
 }
 
-/** `keep` only ends a stop. `update` restarts the service, or runs it again. */
+/** With the action `keep`, a stopped service is just started. `update` restarts the service, or runs it again. */
 export type StartOperation = DeployedChange & { readonly present: Service };
 
 export function planStart(project: Outline, request: StartRequest, state: ProjectState): StartPlan {
@@ -36,10 +39,11 @@ export function planStart(project: Outline, request: StartRequest, state: Projec
   const asked = isCompose ? chooseOfProject(project, request, state) : chooseOfStack(state);
   const jobs = judgeJobs(asked, request, state);
   const ownerless = sidecarsWithoutOwner(asked, state);
-  // Ending the stop of a completed job runs nothing.
-  const isSpent = (each: Service) => isJob(each.Spec) && !isUnfinished(each, state);
+  // Starting a completed job only clears its stopped state and runs nothing, so it need not be skipped.
+  const isCompletedJob = (each: Service) => isJob(each.Spec) && !isUnfinished(each, state);
   const isLeft = (each: Service) =>
-    (jobs.skipped.has(objectName(each)) && !isSpent(each)) || ownerless.has(objectName(each));
+    (jobs.skipped.has(objectName(each)) && !isCompletedJob(each)) || ownerless.has(objectName(each));
+  // The services that a `pre_start` step blocks, and all that wait for them. Those that are stopped stay stopped.
   const stuck = closureOf([...jobs.blocked.keys()], (name) =>
     state.history.Services.flatMap(({ Name, After }) => (After?.includes(name) ? Name : [])),
   );
@@ -61,7 +65,9 @@ export function planStart(project: Outline, request: StartRequest, state: Projec
     failures: [...jobs.blocked.values(), ...ownerless.values()],
     warnings: [
       // The commands of a stack repeat no completed job anyway.
-      ...asked.flatMap((each) => (isCompose || !isSpent(each) ? (jobs.skipped.get(objectName(each)) ?? []) : [])),
+      ...asked.flatMap((each) =>
+        isCompose || !isCompletedJob(each) ? (jobs.skipped.get(objectName(each)) ?? []) : [],
+      ),
       ...[...missingServices(project, request, state)].flatMap(([name, text]) => (jobs.blocked.has(name) ? [] : text)),
       ...(request.verb === "start" ? pausedWarnings(chosen, project.name, state) : []),
     ],
@@ -73,6 +79,7 @@ function chooseOfProject(project: Outline, request: StartRequest, { members, dec
   const { verb, targets, noDeps } = request;
   const dependents = (key: string) =>
     [...declared].flatMap(([other, { restartsWith }]) => (restartsWith.includes(key) ? other : []));
+  // `start` also covers a service's dependencies. `restart` covers the dependents that have `restart: true`.
   const next = verb === "start" ? (key: string) => declared.get(key)?.dependencies : dependents;
   const keys = noDeps ? targets : closureOf(targets, next);
   // Without the file, a job runs again only if it is named. Scripts rely on that, as a seed may not be repeatable.
@@ -95,6 +102,7 @@ function refusalsOf(
   { members }: ProjectState,
 ): readonly string[] {
   if (command === "stack") return members.length === 0 ? [`nothing found in stack: ${name}`] : [];
+  // A placeholder has only ever hosted a one-off task, so it has no container to start.
   const idle = targets.find((key) => members.some((each) => each.Placeholder && keyOf(each.Spec) === key));
   if (verb === "restart" || (asked.length > 0 && idle === undefined)) return [];
   const subject = idle === undefined ? `project "${name}"` : `service "${idle}"`;
@@ -133,7 +141,11 @@ function byDependencies(
   });
 }
 
-/** Each wave waits for the one before it. A start continues past a failure, unless a step of the service has failed. */
+/**
+ * For a stack. Its services start in groups (*waves*) by their dependencies, and each wave waits for the one before it.
+ * A start continues past a failure, unless a `pre_start` step of the service has failed. A restart does not, and it
+ * leaves out jobs and the services that have run to their end.
+ */
 function byWaves(
   chosen: readonly Service[],
   { verb }: StartRequest,
@@ -161,6 +173,7 @@ function byWaves(
   );
 }
 
+/** A dependency on `other`, as in `depends_on`. `isRequired`: if `other` fails, the dependent does not start. */
 function gateOf(other: Service, isAwaited: boolean, isRequired: boolean): StartOperation["dependencies"][number] {
   const condition = isAwaited ? "service_healthy" : "service_started";
   return { service: objectName(other), condition, isRequired, restarts: false };

@@ -21,13 +21,14 @@ export function successionsOf(pruned: readonly Service[], all: readonly Change[]
     const successors = [...new Set(routesIn(orphan.Spec).flatMap((route) => owners.get(route) ?? []))];
     return successors.length > 0 ? { orphan, successors } : [];
   });
-  // An orphan without routes is removed first. The others may need it, as a sidecar, and then cannot serve any longer.
+  // An orphan that passes on no route is removed first. The other orphans may depend on it, for example as its
+  // sidecars, so they cannot be trusted to keep serving while their successors start.
   const mayOverlap = passing.length === pruned.length;
   const sent = all.filter(({ action }) => action !== "keep");
   return new Map(
     passing.map(({ orphan, successors }) => {
-      // A route that exists when a password or an allowlist is added above it stays public. So a route that is about to
-      // end must be gone before the deploy sends any route.
+      // If a password is added to `example.com` while the orphan still has `example.com/api`, that route stays public.
+      // So an orphan with a route that nobody takes over must be gone before the deploy sends any route.
       const dropsRoute = routesIn(orphan.Spec).some((route) => !owners.has(route));
       const isRival = ({ name, spec }: Change): boolean =>
         competes(orphan.Spec, spec) ||

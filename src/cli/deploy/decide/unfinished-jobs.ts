@@ -47,6 +47,7 @@ export function judgeJobs(
   const runsOnce = ({ ID }: Service) => state.history.Services.some((each) => each.ID === ID && each.RunsOnce);
   for (const job of asked.filter((each) => runsOnce(each) && !targets.includes(keyOf(each.Spec)))) {
     const name = objectName(job);
+    // The owner is the service that a `pre_start` step precedes. An ordinary job has none.
     const ownerName = precededBy(job.Spec);
     if (ownerName !== undefined && !isUnfinished(job, state)) continue;
     const owner = state.members.find((each) => objectName(each) === ownerName && !each.Placeholder);
@@ -55,12 +56,15 @@ export function judgeJobs(
       if (isOutOfEffect(job, state)) skipped.set(name, warning);
     } else if (owner === undefined) {
       skipped.set(name, undefined);
+      // The step's deploy never got as far as creating its service.
       if (!blocked.has(ownerName)) blocked.set(ownerName, neverStarted(ownerName, `${name} has not completed`));
     } else if (isOfOtherRelease(job, owner, state)) {
       skipped.set(name, owner.Stopped ? warning : undefined);
       if (owner.Stopped && !hasRun(owner, state) && awaitedBy(owner, state.history).includes(name))
         blocked.set(ownerName, neverStarted(ownerName, `${name} is from a deploy that did not complete`));
     } else if (attemptsOf(job, state).length === 0) due.set(name, "first");
+    // The step was tried, but has not completed. It is due only if its service is stopped, and has yet to start with
+    // its present spec.
     else if (!owner.Stopped || hasStartedSinceSent(owner, state)) skipped.set(name, undefined);
     else due.set(name, job.Stopped || state.convergences.get(job.ID)?.Outcome === "failed" ? "again" : "first");
   }

@@ -55,6 +55,7 @@ export async function withoutMissingSources(
     if (!isWanted || !isAbsolute(context) || (await io.exists(context))) continue;
     const present = members.find((each) => objectName(each) === service);
     const cause = `the build context ${context} does not exist`;
+    // A service that has the key `image` is built here only if its pull policy demands it.
     if (build.namesImage)
       throw new CliError(
         `cannot build ${service}, which has pull_policy: build, because ${cause}. ` +
@@ -107,11 +108,13 @@ export async function withBuiltImages(
   const builtImageOf = ({ key }: StackBuild): string => stack.outline.services.get(key)?.builtImage ?? "";
   const nameOf = (build: StackBuild): string => shortestImageName(builtImageOf(build));
   const users = isNamed && !flags.push ? await otherUsersByTag(stack.name, context) : undefined;
+  // As Compose does, this also tags a build in the local engine, for example as `shop-web`, where that is safe.
   const withNames = async (build: StackBuild): Promise<StackBuild> => {
     if (!isNamed) return build;
     // The engine fails if two builds take one name at once, as those of a web server and its worker would.
     const rivals = [...planned.map((each) => each.build), ...stack.builds];
     if (rivals.find((each) => nameOf(each) === nameOf(build))?.key !== build.key) return build;
+    // With `FROM` naming the build's own tag, moving that tag would stack each build on top of the one before.
     if (!flags.push && (await extendsOwnImage(build, planned[0]?.platforms[0] ?? "", context.io))) return build;
     const engineNames = engineNamesOf(stack.name, build.key, builtImageOf(build));
     const user = users?.get(nameOf(build));
@@ -151,8 +154,9 @@ export async function hasForeignImage(
 }
 
 /**
- * The name that Docker Compose gives a build, if it is a valid tag. The second name keeps the image from other stacks'
- * deployers for as long as it has the first, also after the file has moved on to another tag.
+ * The two tags of a build in the local engine, or none if `image` is not a valid tag. The first is the name that Docker
+ * Compose gives it, such as `shop-web`. The second, in the stack's own repository, ends in `:as-shop-web`. It marks the
+ * image as this stack's, and keeps it from other stacks' deployers even after the file has moved on to another tag.
  */
 export function engineNamesOf(stack: string, key: string, image = ""): readonly string[] {
   if (!/^([\w.-]+(:\d+)?\/)?[a-z0-9]+((\.|__?|-+|\/)[a-z0-9]+)*(:\w[\w.-]*)?$/.test(image)) return [];

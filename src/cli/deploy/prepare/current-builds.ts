@@ -21,8 +21,9 @@ import type { DeployRequest } from "../request.ts";
 import { engineNamesOf } from "./builds.ts";
 
 /**
- * Gives each service the current build of its tag, and leaves only the builds that are still needed. `present`: the
- * images that the members mount.
+ * Gives each service the *current build* of its tag: the exact image, pulled or built, that the project has chosen for
+ * it. It leaves only the builds that still have to run. `present`: the images that the stack's services mount now, each
+ * in the form of a service.
  */
 export async function withCurrentBuilds(
   stack: ReadStack,
@@ -45,6 +46,7 @@ export async function withCurrentBuilds(
     const current = record && currentBuildOf(spec, [...members, ...mount], record);
     if (build && removed.includes(build.key)) return { ...service, isChosenAgain: true };
     if (current === undefined || (build && mustRebuild(build))) return service;
+    // A stored image is one that was built for the stack, and that the managers hold. Any other comes from a registry.
     if (!isStoredImage(imageOf(current))) return { ...service, currentBuild: current };
     if (!build || !(await exists(imageOf(current)))) return service;
     const Placement = { Platforms: current.TaskTemplate.Placement?.Platforms ?? [], ...spec.TaskTemplate.Placement };
@@ -55,6 +57,7 @@ export async function withCurrentBuilds(
     };
   };
   const services = await Promise.all(stack.services.map(choose));
+  // A build whose users all have their image is detached from its service, and remains only as a base for others.
   const builds = stack.builds.map((each) =>
     services.some(({ spec, isPinned }) => !isPinned && each.images.includes(tagOf(spec)))
       ? { ...each, isWanted: each.isWanted || mustRebuild(each) }
@@ -64,8 +67,9 @@ export async function withCurrentBuilds(
 }
 
 /**
- * The keys of the builds that `docker rmi` has removed from the engine, which then has only their second name. An
- * existing service keeps its build: under Compose, its container would have protected the image.
+ * The keys of the builds that the user has removed with `docker rmi`. A build has two tags in the engine, Compose's and
+ * a second one of Skep's, so only the second is left then. An existing service keeps its build: under Compose, its
+ * container would have protected the image.
  */
 async function findRemovedBuilds(
   stack: ReadStack,

@@ -26,7 +26,10 @@ export interface ValidatedStack<S> {
   readonly inherited?: readonly KeptDirectory[];
   /** By the name of a new service: the node that it needs for its mounts. */
   readonly dataNodes?: ReadonlyMap<string, string>;
-  /** The leader did not answer a deployer. The plan of each service comes first, because it names the line. */
+  /**
+   * The leader has denied this user the check. The caller throws this only after the dry run of each service, whose
+   * error is better because it names the line in the file.
+   */
   readonly denial?: DaemonError;
 }
 
@@ -52,20 +55,23 @@ export async function validateData<S extends Stack>(
   const whole =
     sharers.length === 0 ? first : await requestValidation({ ...stack, services }, scope, client).catch(asDenial);
   const { Findings } = whole instanceof DaemonError ? first : whole;
-  // A service comes after its pre_start steps, and should give its name to the message.
+  // `Keeps` tells a service to go on mounting the directory `From`, which has its data, in place of the file's `To`. Of
+  // equal findings, the last is used: it names the service and not one of its pre_start steps.
   const keeping = [
     ...new Map(Findings.flatMap((each) => (each.Keeps ? [[toJson(each.Keeps), each] as const] : []))).values(),
   ];
   const query = { stack, file: selection.file, members, kept: keeping.flatMap(({ Keeps }) => Keeps ?? []) };
   const { kept, warnings: unseen } = await completeKept(query, client);
   const validated = withKeptDirectories(stack, kept);
-  const torn = keeping.flatMap(({ Service, Keeps }) => {
+  // The deploy is refused if two different directories could hold the data of one path.
+  const ambiguous = keeping.flatMap(({ Service, Keeps }) => {
     const other = kept.find(({ To }) => To === Keeps?.To)?.From;
     const Message = `the data of ${Keeps?.To} may be in ${Keeps?.From} or in ${other}. Set the correct path in the Compose file.`;
     return other === Keeps?.From ? [] : { Service, Message, Refuses: true };
   });
-  const last = torn.length === 0 && kept.length > 0 ? await requestValidation(validated, scope, client) : first;
-  const findings = torn.length > 0 ? torn : [...keeping, ...last.Findings];
+  // Mounts that were redirected to kept directories need a check of their own.
+  const last = ambiguous.length === 0 && kept.length > 0 ? await requestValidation(validated, scope, client) : first;
+  const findings = ambiguous.length > 0 ? ambiguous : [...keeping, ...last.Findings];
   const dataNodes = new Map(last.Nodes?.map(({ Service, NodeID }) => [Service, NodeID]));
   const warnings = [
     ...new Set([...findings.filter(({ Refuses }) => !Refuses).map(({ Message }) => Message), ...unseen]),
@@ -103,7 +109,7 @@ function scopeOf({ file, stack, roles, orphans }: Selection, request: DeployRequ
   const { services } = file.outline;
   const staying = request.prunes ? [] : orphans.filter(({ Spec }) => !services.has(ownerKeyOf(Spec, services)));
   return {
-    // It means that all of them are removed.
+    // To the leader, `Prune` means that every service without a spec in the request is removed.
     Prune: request.prunes && members.every((each) => sent.has(objectName(each)) || orphans.includes(each)),
     Orphans: staying.map(objectName),
     // Ignored orphans are the services of the project's other files, so no message may advise the flag that removes all.

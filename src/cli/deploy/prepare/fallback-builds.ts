@@ -29,7 +29,7 @@ export async function withFallbackBuilds(
   return { ...stack, builds: await Promise.all(stack.builds.map(decide)) };
 }
 
-/** A base of other builds often has no replicas. Those builds get it without a push. */
+/** Whether a service with replicas runs this image. An image that is only a base for other builds needs no push. */
 function isRun({ images }: StackBuild, { services }: ReadStack): boolean {
   return services.some(
     ({ spec }) => spec.Mode.Replicated?.Replicas !== 0 && images.includes(shortestImageName(imageOf(spec))),
@@ -47,11 +47,13 @@ async function lacksImage(
   // A service that has pulled this very tag keeps its image.
   if (isStoredImage(image) || had.startsWith(`${image}@`)) return false;
   if (effectivePolicy(service.pullPolicy, resolve)?.kind !== "never") {
+    // The fault `unknown` means that the registry does not have the image. Any other means that it could not be asked.
     const fault = resolve === "never" ? undefined : (await sources.lookUp(image)).fault;
     // The nodes may have the login of an earlier deploy, or reach a registry that the manager does not.
     if (fault === undefined || (fault !== "unknown" && runsFromRepository(present, image))) return false;
   }
   const presence = await sources.presence(image);
+  // If a node could not tell whether it has the image, only a service that runs an earlier build is built again.
   return presence === "absent" || (presence === "unknown" && isStoredImage(had));
 }
 

@@ -22,7 +22,10 @@ export interface ImageTags extends UsedImage {
   readonly Nodes: readonly NodeTag[];
 }
 
-/** Call it once each service has its current build. `present`: from `readTags`. */
+/**
+ * Call it once each service has its `currentBuild`, a spec with the exact image that the project has chosen for its
+ * tag. `present`: from `readTags`.
+ */
 export async function withMovedTags(
   stack: ReadStack,
   flags: DeployRequest["flags"],
@@ -42,7 +45,7 @@ export async function withMovedTags(
     if (!asked.includes(service)) return service;
     const { Image } = usedImageOf(service);
     const own = answers[asked.indexOf(service)] ?? [];
-    // Services with one digest keep one, so a migration stays with its application.
+    // Services that share a digest follow the tag together, so a migration stays on the same image as its application.
     const nodes = hasDigest(Image) ? answers.filter((_, at) => used[at]?.Image === Image).flat() : own;
     const moved = nodes.filter(({ Moved }) => Moved);
     if (moved.length === 0) return { ...service, isTagUnchecked: own.some(({ ImageID }) => ImageID === undefined) };
@@ -85,7 +88,10 @@ export async function readTags(
   }
 }
 
-/** Undefined: the registry does not have the image of all these nodes. The containerd store gives any build a digest. */
+/**
+ * Pins the spec to a digest that the tag has on all these nodes, or returns undefined if the registry has no such
+ * image. The registry must be asked, because the containerd store also gives a local build a digest.
+ */
 async function pulledBuildOf(spec: ServiceSpec, moved: readonly NodeTag[], sources: ImageSources) {
   const tag = taggedImageOf(spec);
   for (const digest of moved[0]?.Digests.filter((each) => moved.every(({ Digests }) => Digests.includes(each))) ?? []) {
@@ -95,7 +101,10 @@ async function pulledBuildOf(spec: ServiceSpec, moved: readonly NodeTag[], sourc
   return undefined;
 }
 
-/** A node without the tag would pull the registry's image, if the service has come from there. */
+/**
+ * Refuses a tag that names different images on the service's nodes. A node without the tag differs too if the service's
+ * image has come from a registry, because it would pull the registry's image.
+ */
 function requireOneImage(stack: string, service: StackService, nodes: readonly NodeTag[]): void {
   const { Hostname, ImageID: id } = nodes.find(({ Moved }) => Moved) ?? {};
   const isPulled = hasDigest(usedImageOf(service).Image);

@@ -20,6 +20,7 @@ export async function compareResources(
   snapshot: Snapshot,
   client: Client,
 ): Promise<Resources> {
+  // A rotation updates the services that use the secret or config, except those that this deploy sends anyway.
   const except = [...stack.services, ...receivers].map(({ name }) => name);
   const changes = await mapAtMost(stack.payloads, requestsAtOnce, (payload) =>
     payloadChange(
@@ -43,6 +44,7 @@ async function payloadChange(
   client: Client,
 ): Promise<PayloadChange | undefined> {
   const { kind, name, origin, spec } = payload;
+  // An external secret or config has no spec. If it seems to be missing, it may only be hidden from this user.
   if (!present && !spec) {
     await refuseUnseen(payload, stack, client);
     throw new CliError(`${origin}: ${kind} not found: ${name}. Create it with 'skep ${kind} create ${name} FILE'.`);

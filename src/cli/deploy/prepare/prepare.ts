@@ -68,6 +68,7 @@ export async function prepareImages(
 ): Promise<{ readonly stack: ReadStack; readonly builds: readonly PlannedBuild[] }> {
   const { flags } = request;
   const { members } = snapshot;
+  // The image of each `type: image` mount goes through these steps as a temporary service of its own.
   const standIns = standInsOf(selected.services);
   const present = presentStandIns(selected.services, members);
   const all = { ...selected, services: [...selected.services, ...standIns] };
@@ -101,6 +102,8 @@ export async function prepareServices(
   const networkNames = new Map(snapshot.networks.map(({ Id, Name }) => [Id, Name]));
   const images = new Images(stack.name, request.flags, context);
   const known = new Map(members.map((member) => [member.Spec.Name, member]));
+  // A sidecar's ports and sites are in the spec of the service whose network it shares. `ownerSpec` keeps those of the
+  // sidecars that this command leaves alone.
   const left = new Set([...selection.roles].flatMap(([name, role]) => (role === "deploy" ? [] : name)));
   const chosen = await Promise.all(
     stack.services.map((service) => {
@@ -109,6 +112,7 @@ export async function prepareServices(
     }),
   );
   const own = await withPlatforms(chosen, request, client);
+  // Conversely, a receiver is not selected, and only takes the ports, sites or aliases of a service that is.
   const receivers = selection.receivers.map((receiver): Candidate => {
     const { service, present } = receiver;
     const spec = withoutPayloadIds(receivedSpec(receiver, networkNames, members), resources.ids);
@@ -123,8 +127,10 @@ export async function prepareServices(
   const pruned = request.prunes ? selection.orphans : [];
   const provided = { resources, freed: freedPorts(candidates, pruned), unsentFiles: files.unsent };
   const alone = await tryAlone(stack.name, candidates, provided, request, context);
+  // The leader's denial of the data check has waited until here, because a dry run's error names the line in the file.
   if (denial) throw denial;
   const { trials, dropped } = await tryTogether(alone, pruned, resources, client);
+  // A service without the client label was deployed by the Docker CLI, which may have read the file differently.
   const takeover = await stack.takeover(
     own.flatMap(({ present }) =>
       present && !hasClientLabel(present.Spec) ? withNetworkNames(present.Spec, networkNames) : [],
@@ -219,6 +225,7 @@ async function toCandidate(
   const metadata = file.metadata?.get(service.key);
   const hash = known.get(precedes?.service)?.Spec.Labels?.[metadataLabels.hash];
   const hasSameSettings = hash !== undefined && hash === metadata?.[metadataLabels.hash];
+  // These steps keep the present values wherever a difference alone would not be worth an update.
   const { spec: compared = pinned, deferred } = present ? defer(service, pinned, present.Spec, hasSameSettings) : {};
   const spec = present
     ? keepEquivalentValues(
@@ -230,7 +237,8 @@ async function toCandidate(
   return {
     ...service,
     role: roles.get(name) === "run" ? "run" : "deploy",
-    // The mark alone is no reason for an update.
+    // The label that marks a deploy by Skep's own CLI is kept if the service has it. Adding it is no reason for an
+    // update.
     spec: present && hasClientLabel(present.Spec) ? withClientLabel(spec) : spec,
     present,
     auth: await images.auth(imageOf(spec)),

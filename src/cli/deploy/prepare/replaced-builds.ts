@@ -21,7 +21,7 @@ export async function withReplacedBuilds(
   context: CommandContext,
 ): Promise<ReadStack> {
   const { client, io } = context;
-  // The builds that the project keeps have no service any more.
+  // An empty `service` marks a build that does not run, because the project keeps its earlier result.
   const kept = stack.builds.filter(({ service, fault }) => service === "" && !fault);
   if (kept.length === 0 || client.address.kind !== "unix" || flags["no-recreate"]) return stack;
   const { DockerCli, imageInEngine, Push, withMemory } = await import("../../images/index.ts");
@@ -32,10 +32,13 @@ export async function withReplacedBuilds(
   const tagsWith = (name = "") => images.find((tags) => tags.map(shortestImageName).includes(shortestImageName(name)));
   let { services } = stack;
   for (const build of kept) {
+    // A build has two tags in the engine: Compose's, such as `shop-web`, and a second one in the stack's repository.
+    // The user has replaced it if both exist, but the image with Compose's tag has none of Skep's.
     const [own = "", second = ""] = namesOf(build.key);
     const users = services.filter(({ spec }) => build.images.includes(tagOf(spec)));
     if (!docker || users.length === 0 || !tagsWith(second) || (tagsWith(own)?.some(isNameOfStoredImage) ?? true))
       continue;
+    // A dry run only reports the moved tag. A real one uploads the image, records it, and moves the second tag to it.
     let replace = (service: StackService): StackService => ({ ...service, movedTags: [own] });
     if (!isDryRun) {
       const local = await docker.inspect([own]);

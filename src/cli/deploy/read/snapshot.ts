@@ -45,6 +45,8 @@ export async function readSnapshot(
     isCompose(request) ? readRecord(name, client, file.source?.DirectoryID) : undefined,
     client.get<readonly Network[]>("/networks"),
     findPayloads(file.payloads, client),
+    // The deploy must create the volumes that no service mounts, so it cannot do without the list then. For volumes
+    // with driver options, the list is optional.
     file.unusedVolumes?.length
       ? listVolumes(client)
       : hasVolumeOptions
@@ -86,6 +88,8 @@ async function readVolumes(
   client: Client,
 ): Promise<SwarmVolumeList> {
   const external = addedExternalVolumes(selection.stack, members);
+  // A Compose command must verify each newly mounted external volume, so there a failed listing is an error. In any
+  // other case the deploy does without the list. Its `Warnings` name the nodes that did not respond.
   if (external.length === 0 || !isCompose(request)) {
     const isUseful =
       external.length > 0 ||
@@ -98,7 +102,7 @@ async function readVolumes(
   return withUnlisted(listed ?? (await listVolumes(client)), external, client);
 }
 
-/** The list omits anonymous volumes. */
+/** Looks up each external volume that the list lacks. It may be an anonymous volume, and the list omits those. */
 async function withUnlisted(
   { Volumes, Warnings }: SwarmVolumeList,
   external: readonly string[],
@@ -113,6 +117,7 @@ async function withUnlisted(
 
 const listVolumes = (client: Client) => client.get<SwarmVolumeList>("/skep/v1/volumes");
 
+/** The containers that Docker Compose itself has created for a project of this name. */
 async function listComposeContainers(project: string, client: Client): Promise<readonly ComposeContainer[]> {
   const filters = filtersParam({ label: [`${composeProjectLabel}=${project}`, "com.docker.compose.config-hash"] });
   const request = client.get<ComposeContainer[]>("/containers/json", { query: { all: 1, filters } });

@@ -24,12 +24,13 @@ interface Listed extends Omit<FirewallRule, "hooks" | "blocks" | "accepts"> {
   readonly isUnconditional: boolean;
 }
 
-/** The chains of the engine and of Skep follow the containers by themselves. */
+/** The engine and Skep keep their own chains up to date, so those are skipped. DOCKER-USER belongs to the user. */
 const managedChain = /^(SKEP-|DOCKER$|DOCKER-(?!USER$))/;
 const iptablesTargets: Readonly<Record<string, string>> = { DROP: "drop", REJECT: "drop", ACCEPT: "accept" };
 
 export function iptablesRules(listing: string): readonly FirewallRule[] {
   const listed = [...listing.matchAll(/^-A (\S+) (.*)$/gm)].flatMap(([text, chain = "", quoted = ""]): Listed[] => {
+    // Comments and other quoted texts are removed, because their words could be taken for options.
     const rest = quoted.replace(/-m comment --comment ("(\\.|[^"\\])*"|\S+) ?/, "").replace(/"(\\.|[^"\\])*"/g, "");
     const words = rest.split(" ");
     const values = (flag: string): string[] =>

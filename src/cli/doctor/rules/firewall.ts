@@ -54,7 +54,8 @@ export function firewall(host: Host, context: Context): readonly CheckResult[] {
 function taskPath({ taskProbes = [] }: Host): readonly CheckResult[] {
   const has = (outcome: string): boolean => taskProbes.some((each) => each.outcome === outcome);
   const blocked = (outcome: string, cause: string, remedy: string): readonly CheckResult[] =>
-    // Without a site, nothing may need this path.
+    // Ports from `firstInternalPort` up are those through which the proxy reaches a site's tasks. Without a site,
+    // perhaps nothing needs this path, so it is only a warning.
     taskProbes.some((each) => each.outcome === outcome && each.port >= firstInternalPort)
       ? [failure("tasks-blocked", `${cause}, so sites fail, and the host cannot reach its published ports`, remedy)]
       : [warning("tasks-blocked", `${cause}, so the host cannot reach its published ports or serve a site`, remedy)];
@@ -93,6 +94,7 @@ function unread(command: string): CheckResult {
   );
 }
 
+/** `skep0` is the host's link to its tasks, and `skn…` are the bridges of overlay networks. */
 const nftAccepts = 'iifname "skep0" accept; oifname "skep0" accept; iifname "skn*" oifname "skn*" accept';
 
 /** The user's chains that block Skep. Skep itself opens the chains of iptables and firewalld. */

@@ -165,11 +165,12 @@ const skew = { warningMs: 5_000, failureMs: 3_600_000 };
 
 export function clock(host: Host, { hosts }: Context): readonly CheckResult[] {
   const remedy = "Turn on time synchronization: timedatectl set-ntp true";
-  // The caller's own clock also has a vote, so that two hosts have a majority.
+  // Each host is compared with the median clock. With an even number of hosts, the caller's clock breaks the tie.
   const own = { name: "this computer", clockAheadMs: [0, 0] as const };
   const voters = hosts.length % 2 === 0 ? [...hosts, own] : [...hosts];
   const middle = voters.sort((a, b) => a.clockAheadMs[0] - b.clockAheadMs[0])[(voters.length - 1) / 2] ?? own;
   const other = hosts.length === 1 ? own : middle;
+  // Each offset was measured as a range, [min, max]. Only the gap between two ranges is certain.
   const aheadMs = host.clockAheadMs[0] - other.clockAheadMs[1];
   const offMs = other === host ? 0 : Math.max(aheadMs, other.clockAheadMs[0] - host.clockAheadMs[1]);
   if (offMs > skew.warningMs) {

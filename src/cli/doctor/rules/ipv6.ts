@@ -34,6 +34,7 @@ export function ipv6Exposure(host: Host, { udpPort }: Context): { problems: read
   const { ipv6, translations = [] } = host;
   if (!ipv6 || !isMember(host) || addressFacing(host) === "") return { problems: [], note: "" };
   const own = [...(host.hasProxy ? proxyPorts : []), ...(host.isManager ? [host.tcpPort] : [])];
+  // The published ports, those of the proxy and the manager, and the tunnel's, which follows the overlay's UDP port.
   const all = [...translations.map(({ port }) => port), ...own.map((port) => `${port}/tcp`), `${udpPort + 1}/udp`];
   const objects = nftObjects(host.nft ?? "");
   const restricted = [...new Set(all)]
@@ -76,6 +77,7 @@ export function accessTo(host: Host, port: string, family: Family, objects: read
       const name = `${chain.family} ${chain.table} ${chain.name}`;
       // The listings of iptables have the filter table of iptables-nft.
       if (/^skep(?!_input)/.test(chain.table) || name === `${family} filter ${base}`) return [];
+      // A chain that runs before NAT sees the packet as it arrives, and a later one sees the translated destination.
       const isEarly = chain.hook === "prerouting" && (chain.prio ?? 0) <= natPriority;
       return accessThrough(isEarly ? early : late, name, chain.policy ?? "accept");
     }),

@@ -16,6 +16,7 @@ export const uplinkSubnet = "169.254.202.0/30";
 const taskAddress = "169.254.202.2";
 export const hostPortSubnet = "169.254.208.0/20";
 
+/** A rule may name an overlay address on either side. `seen`: the address that the host sees there instead. */
 const sides = [
   { side: "source", other: "destination", device: "inDevice", seen: taskAddress, flag: "-s" },
   { side: "destination", other: "source", device: "outDevice", seen: hostPortSubnet, flag: "-d" },
@@ -57,6 +58,8 @@ function seesTasks(rule: FirewallRule, { side, device, seen }: Side): boolean {
 
 /** Whether a rule takes an old rule's place. One for a single port cannot replace one for all overlay addresses. */
 function replaces(successor: FirewallRule, rule: FirewallRule, { side, other }: Side): boolean {
+  // A successor without an address matches the device `skep0`, and so all tasks. That is accepted in place of a rule
+  // for one network or host, a /24 or smaller.
   const isAsWide = successor[side].length > 0 || rule[side].every((each) => prefixOf(each) >= 24);
   const isCovered = (range: string): boolean => successor[other].some((wide) => contains(wide, range));
   const coversOldPeers = rule[other].length > 0 && rule[other].every(isCovered);
@@ -78,9 +81,12 @@ function staleRule(
   if (!rule.blocks && !rule.accepts) return [];
   if (!isForward && !isInput) return [];
   const { routes = [] } = host;
+  // A range is real if the host routes it to a device that is not Skep's. Very wide routes prove nothing.
   const isReal = (range: string): boolean =>
     routes.some(({ to, device: name }) => prefixOf(to) > 8 && !isSkepDevice(name) && contains(to, range));
-  // A wide rule that accepts is usually meant for real hosts. Before a swarm has networks, only its pool is known.
+  // A forward rule that blocks is reported even if its range is wider than an overlay network, and also if it covers
+  // the address pool, which is all that is known before a swarm has networks. A wide rule that accepts is usually meant
+  // for real hosts.
   const closesWide = rule.blocks && isForward;
   for (const range of rule[side].filter((each) => !isReal(each))) {
     const network = context.overlays.find(({ subnet }) =>

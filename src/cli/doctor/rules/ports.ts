@@ -56,7 +56,11 @@ export function ports(host: Host, context: Context): readonly CheckResult[] {
   return orOk(problems, results.join(". ") || `${alone}No other host was probed`);
 }
 
-/** The tunnel needs only one open direction. Under `auto`, a pair whose plain frames arrive works without it. */
+/**
+ * Reports the hosts that cannot reach this one's tunnel port. The tunnel needs only one open direction. What counts
+ * depends on the swarm's traffic encryption: `always` needs the tunnel between all hosts, and `strict` wherever one has
+ * a public address. `auto` falls back to plain traffic, which is a warning if that arrives.
+ */
 function tunnelBlocked(
   host: Host,
   { probes, udpPort, trafficEncryption }: Context,
@@ -67,11 +71,13 @@ function tunnelBlocked(
   const closed = probes.paths.filter(
     (path) => path.to === host && path.tunnel !== "open" && back(path)?.tunnel !== "open",
   );
+  // Of the paths without a tunnel, these do not carry plain traffic in both directions either.
   const cut = closed.filter((path) => path.udp !== "open" || back(path)?.udp !== "open");
   // Two hosts of one cloud use its private network, and may not reach each other's public address.
-  const failed = cut.filter(({ from, udp }) => !(udp === "open" && sharesRange(from, host)));
-  const unencrypted = closed.filter((path) => !cut.includes(path) && !sharesRange(path.from, host));
+  const failed = cut.filter(({ from, udp }) => !(udp === "open" && arePrivate(from, host)));
+  const unencrypted = closed.filter((path) => !cut.includes(path) && !arePrivate(path.from, host));
   const address = `${host.address}:${udpPort + 1}`;
+  // `blocked` reads the field `udp`, so the tunnel's result is put there.
   const asUdp = (path: Path): Path => ({ ...path, udp: path.tunnel ?? "lost" });
   if (trafficEncryption === "always") {
     // A private address says nothing about the path from another network.
@@ -87,7 +93,7 @@ function tunnelBlocked(
   ];
 }
 
-function sharesRange(...hosts: readonly Host[]): boolean {
+function arePrivate(...hosts: readonly Host[]): boolean {
   return hosts.every(({ dataPathAddress }) => isPrivateAddress(dataPathAddress));
 }
 
@@ -128,7 +134,7 @@ export function mtu(host: Host, { hosts, probes, trafficEncryption }: Context): 
   // The tunnel finds the MTU of its paths itself.
   const isTunnelled = ({ from, tunnel }: Path): boolean => {
     if (tunnel !== "open" || trafficEncryption === "off") return false;
-    return trafficEncryption === "always" || !sharesRange(from, host);
+    return trafficEncryption === "always" || !arePrivate(from, host);
   };
   const open = probes.paths.filter((path) => path.to === host && path.udp === "open" && !isTunnelled(path));
   const narrow = open.filter(({ largestBytes }) => largestBytes < wanted);

@@ -30,7 +30,7 @@ function listAmong(daemons: readonly SkepFacts[], own?: SkepFacts): SystemStatus
   return related.find(({ status }) => status.Problems)?.status;
 }
 
-/** What the daemon knows, except for what `listed` has. */
+/** The findings that the daemon reports about itself. `listed`: the leader's problems, which are not repeated here. */
 function memberResults({ status, info, nodes }: SkepFacts, listed?: readonly Problem[]): readonly CheckResult[] {
   const { Node: node, Swarm, Member } = status;
   const problems: CheckResult[] = [];

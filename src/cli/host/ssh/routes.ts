@@ -22,8 +22,11 @@ const aliveSeconds = 15;
 
 /** The ways to try, in order. `jump` returns a ProxyCommand that leads through another host. */
 export async function routesTo(target: SshTarget, jump: (through: SshTarget) => Promise<string>): Promise<Route[]> {
+  // `beside` is set for a node that the user has not named. It is the host that the user did name, or "here".
   const { beside } = target;
   if (beside === undefined) return [await routeOf(destination(target))];
+  // A name that no configuration mentions shows the defaults. If the node's name or address has other settings, the
+  // user has configured it, and that entry is used.
   const unknown = await settingsOf(destination({ host: "unknown.invalid" }));
   for (const host of [...(target.alias === undefined ? [] : [target.alias]), target.host]) {
     const own = await settingsOf(destination({ host }));
@@ -35,6 +38,8 @@ export async function routesTo(target: SshTarget, jump: (through: SshTarget) => 
     return [await routeOf(destination({ host, ...(user === undefined ? {} : { user }) }))];
   }
   if (beside === "here") return [await routeOf(destination(target))];
+  // Otherwise ssh logs in as it does on the named host: directly, or else through that host. It does not take that
+  // detour if the user has a proxy already.
   const first = await settingsOf(destination(beside));
   const inherited = Object.entries({ user: "-l", port: "-p", identityfile: "-i", proxyjump: "-J" }).flatMap(
     ([key, flag]) => (differs(first, unknown, key) ? (first.get(key) ?? []).flatMap((value) => [flag, value]) : []),

@@ -55,6 +55,7 @@ export function withMessage(log: Log, { isFirst, entries: received, error }: Log
       repeats.set(key, { ...due, count: due.count - Number(atMs === due.atMs) });
       continue;
     }
+    // The task's first line in this stream repeats nothing, so lines may have been lost in between.
     if (isTasksFirst) notify(gapText);
     repeats.delete(key);
     const last = reached.get(key);

@@ -24,8 +24,9 @@ export function coverageNotes({ SwarmCreatedAt, Incomplete }: Coverage): string[
 }
 
 /**
- * Newest first. `entries` count only before the dashboard's oldest entry, because the dashboard's are newer, and an ID
- * does not last: a release gets another one with its result.
+ * The events of a period, newest first. `live` are those of the dashboard's stream, and `entries` were read from the
+ * journal. The latter are used only for the time before the stream's oldest entry, because IDs cannot reveal every
+ * duplicate: a release's entry gets a new ID with its result.
  */
 export function eventsIn(period: Period, entries: readonly JournalEntry[], live: readonly BoardEvent[]): BoardEvent[] {
   const known = new Map(live.flatMap(({ entry, atMs }) => (entry ? [[entry.ID, atMs]] : [])));

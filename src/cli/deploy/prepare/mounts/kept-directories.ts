@@ -54,6 +54,7 @@ export async function completeKept({ stack, file, members, kept }: KeptQuery, cl
     [...mounted, ...parents].flatMap(({ From, To }) => [From, To]),
     client,
   );
+  // A path is redirected only if no node has files there, so that no data is hidden.
   const isVacant = ({ To }: KeptDirectory): boolean => found.get(To)?.Having === 0;
   const all = [...kept, ...mounted.filter(isVacant)];
   const warnings: string[] = [];
@@ -68,11 +69,16 @@ export async function completeKept({ stack, file, members, kept }: KeptQuery, cl
   return { kept: all, warnings };
 }
 
-/** A checkout on the node would hide this checkout's files, because a deploy sends nothing into it. */
+/**
+ * Whether the earlier directory may be mounted in place of `path`: it is empty, deploys sync files into it (`Laid`), or
+ * this checkout has no files there. Otherwise it would hide this checkout's files, because a deploy sends nothing into
+ * it.
+ */
 function mayReplace(path: string, earlier: PathPresence | undefined): boolean {
   return earlier?.Having === 0 || earlier?.Laid === true || localContentOf(path) === "nothing";
 }
 
+/** The written directories that unselected services mount from another checkout now. */
 function mountedDirectories(stack: Stack, file: Stack, members: readonly Service[]): readonly KeptDirectory[] {
   const layout = layoutOf(file, file.services);
   return unselectedSharers(stack, file).flatMap((service) => {

@@ -57,6 +57,7 @@ export async function findLeftOver(
   found: (path: ProjectPath) => readonly PathPresence[],
   client: Client,
 ): Promise<readonly ProjectPath[]> {
+  // `Having` counts the nodes that have files at the path. `Unknown` counts those that did not respond.
   const filled = paths.filter(
     (each) =>
       !each.isWritten && found(each).some(({ Having }) => Having > 0) && !isNodeDirectory(each.path, found(each)),
@@ -66,10 +67,15 @@ export async function findLeftOver(
   const parents = await locateSources(filled.flatMap(parentsOf), client);
   return filled.filter((each) => {
     const tree = [...found(each), ...parentsOf(each).flatMap((parent) => parents.get(parent) ?? [])];
+    // `Laid`: a deploy has synced project files into the directory. `Stacks`: the stacks that still do so.
     return tree.some(({ Laid }) => Laid) && tree.every(({ Stacks }) => Stacks.length === 0);
   });
 }
 
+/**
+ * Whether the local directory is a node's very own, as when the deploy runs on that node. Its birth time or inode
+ * tells.
+ */
 export function isNodeDirectory(path: string, found: readonly PathPresence[]): boolean {
   const mark = localKindOf(path) === "directory" && directoryMark(statSync(path, { bigint: true }));
   return found.some(({ Marks }) => mark && Marks?.includes(mark));

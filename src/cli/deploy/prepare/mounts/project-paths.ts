@@ -25,9 +25,12 @@ export interface ProjectPath {
   readonly name: string;
   readonly services: readonly StackService[];
   readonly role: PathRole;
-  /** Whether it shows the writes of a service of the active profiles. Then even a reader needs the directory itself. */
+  /**
+   * Whether a service of the active profiles may write the path, a parent or a child. Then even a read-only mount needs
+   * the directory itself, because a copy would lack those writes.
+   */
   readonly isWritten: boolean;
-  /** Whether it shows the writes of another profile's service that is in the swarm. */
+  /** The same, for a service of another profile that is in the swarm. */
   readonly hasOtherWriter: boolean;
   /** A mount through which a service gets project files of this path now. */
   readonly present: Mount | undefined;
@@ -71,6 +74,8 @@ export function projectPaths(stack: Stack, { read, others, members }: Mounters):
     if (Type !== "bind" || !isDirectoryPath(source) || source.includes("{{")) return [];
     const name = imageNameOf(shown);
     const repository = storedRepository(read.name, name);
+    // Project files are uploaded as an image. A copy has that image as its `Source`, and a synced bind mount in
+    // `Files`.
     const sent = presentMounts.filter(({ Source, Files = Source }) => Files?.startsWith(`${repository}@`));
     // Two paths may have one image name. Otherwise a copy is this path's even if its target has changed.
     const isUnique = repositories.indexOf(repository) === repositories.lastIndexOf(repository);
@@ -78,6 +83,7 @@ export function projectPaths(stack: Stack, { read, others, members }: Mounters):
       sent.find(({ Source, Target }) => targets.includes(Target) || Source === source) ??
       sent.find(({ Type }) => isUnique && Type === "image");
     const role = pathRoleOf(path, file);
+    // For `./conf` or `../conf`, this matches a plain bind mount at the same target whose source ends in `/conf`.
     const isCheckout = ({ Type, Source = "", Target, Files }: Mount) =>
       Type === "bind" && !Files && targets.includes(Target) && Source.endsWith(shown.replace(/^\.+(\/\.\.)*/, ""));
     return {
@@ -148,7 +154,10 @@ function imageNameOf(shown: string): string {
   return ["files", ...(named.length > 0 ? named : ["project"])].join("/");
 }
 
-/** The layout in which these services write, also through a volume that binds a directory. */
+/**
+ * Finds the host paths that these services may write, also through a volume that binds a directory. Each is paired with
+ * its first writer, unless `declared` names one.
+ */
 export function layoutOf(
   { projectPaths }: Stack,
   services: readonly Pick<StackService, "key" | "spec">[],

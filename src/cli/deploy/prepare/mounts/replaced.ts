@@ -37,6 +37,9 @@ export function withReplaced<S extends Stack>(
     const above = paths.find(({ source }) => isWithin(each, source));
     return above ? above.path + each.slice(above.source.length) : mountedPathOf(each, read, "--replace-changed");
   });
+  // The value lists the names to overwrite, relative to the mount, where `.` is all of it. It also has a counter,
+  // `round`, which makes the value new when the same names are given again. `Files` is the uploaded version of the
+  // files.
   const textOf = ({ Source, Target, Files }: Mount, service: string): string | undefined => {
     const path = paths.find(({ source }) => source === Source)?.path ?? "";
     const before = present.find((each) => each.service === service && each.Target === Target && each.Files === Files);

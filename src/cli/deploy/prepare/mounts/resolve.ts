@@ -28,7 +28,10 @@ export interface MountPlan {
 /** What a deploy knows about a path of its project. */
 export interface PathState {
   readonly path: ProjectPath;
-  /** One answer for each set of constraints among the path's services. */
+  /**
+   * One answer for each set of constraints among the path's services. Each counts the nodes that have files there
+   * (`Having`), have none (`Lacking`) or did not respond (`Unknown`). `Laid`: a deploy has synced files into the path.
+   */
   readonly found: readonly PathPresence[];
   /** What the checkout has there. `nothing` includes an empty directory. */
   readonly local: "file" | "directory" | "nothing";
@@ -62,8 +65,8 @@ export const needsPresence = (path: ProjectPath): boolean =>
   path.isWritten ? !isSynced(path) : path.hasOtherWriter || path.present?.Type !== "image";
 
 /**
- * Another profile's writer counts once it has written there. Until then a copy lacks nothing, needs no grant, and has the
- * untracked files too.
+ * Whether tasks need a directory on the node, because a service writes the path. A writer in another profile counts
+ * only once it has written there. Until then a copy lacks nothing, needs no grant, and has the untracked files too.
  */
 function needsDirectory({ path, found, isOnNode, isPreview }: PathState): boolean {
   return path.isWritten || (path.hasOtherWriter && !isOnNode && !isPreview && found.some(({ Having }) => Having > 0));
@@ -72,6 +75,7 @@ function needsDirectory({ path, found, isOnNode, isPreview }: PathState): boolea
 function resolveReadOnly(state: PathState): MountPlan {
   const { path, found, local } = state;
   const { copy, synced, bind, leftBehind } = plansFor(state);
+  // `path.present` is the mount through which the services get the path's project files now.
   if (path.present?.Type === "image") return copy("an earlier deploy sent it");
   if (state.isPreview) return copy("a preview gets its own files");
   const isSomewhere = found.some(({ Having }) => Having > 0);
@@ -93,6 +97,7 @@ function resolveReadOnly(state: PathState): MountPlan {
       : bind("a service writes it");
   if (state.isAuto) return copy("an automatic deploy never mounts its checkout");
   if (path.present || isEverywhere) return bind("the nodes have it");
+  // `isBound`: a service mounts the node's own path now, without project files.
   if (!path.isBound || !isSomewhere) return isUnknown(state) ? leftBehind(noResponse) : copy("a node lacks it");
   if (local === "file") return copy("a node lacks it");
   // Someone may edit the files on the node, and expects the running tasks to see that.
@@ -123,6 +128,7 @@ function resolveWritable(state: PathState): MountPlan {
     return synced("tasks write the directory of an earlier checkout");
   // Live data must never become project files, because a rollback would revert it.
   if (state.isRequested && local === "directory" && !state.isOnNode) return synced("--send-untracked names it");
+  // A service with several tasks may run on a node that lacks the path.
   const spreads = path.services.some(({ spec: { Mode } }) => Mode.Global ?? (Mode.Replicated?.Replicas ?? 1) > 1);
   if (!spreads || found.every(({ Lacking }) => Lacking === 0))
     return bind(path.source === path.path ? "the node has it" : "the directory of an earlier checkout has the data");
@@ -131,6 +137,9 @@ function resolveWritable(state: PathState): MountPlan {
 
 const noResponse = "a node that may have it did not respond";
 
+/**
+ * Whether it is unsafe to assume that the path is missing: no node says so, or it is in use and a node did not respond.
+ */
 function isUnknown({ path, found }: PathState): boolean {
   return found.every(({ Lacking }) => Lacking === 0) || (path.isBound && found.some(({ Unknown }) => Unknown > 0));
 }

@@ -33,15 +33,18 @@ export async function withoutLiveData(
   const mounted = members.flatMap(({ Spec }) => mountsOf(Spec)).map(({ Source = "" }) => Source);
   // A service may keep the directory of an earlier checkout.
   const sourcesOf = (path: string) => {
+    // The part of the path that is the same in every checkout.
     const tail = stack.directories.get(path);
     return [path, ...mounted.filter((each) => tail && each.startsWith("/") && each.endsWith(tail))];
   };
   const found = await locateSources(paths.flatMap(({ named }) => dataInside(named, stack)).flatMap(sourcesOf), client);
+  // `Having` counts the nodes with files there, and `Unknown` those that did not respond.
   const isLive = (source: string) => {
     const { Having = 0, Unknown = 0 } = found.get(source) ?? {};
     // A node that is down says nothing about a directory that no service mounts.
     return Having > 0 || (Unknown > 0 && mounted.includes(source));
   };
+  // `Laid`: some deploy has synced project files into the directory.
   const isSynced = (source: string) => found.get(source)?.Laid || found.get(source)?.Stacks.includes(stack.name);
   const isExempt = (path: string) => sourcesOf(path).some(isLive) && !sourcesOf(path).some(isSynced);
   return paths.map(({ path, named }) => ({ path, except: dataInside(named, stack).filter(isExempt) }));

@@ -59,7 +59,10 @@ export function DatedEvents({ board, events }: { board: Board; events: readonly 
   );
 }
 
-/** An entry of the journal has the name in its sentences. Of the others, a note is a sentence after the name. */
+/**
+ * An event's text, with its subject as a link. A journal entry has the subject's name somewhere in its text. Any other
+ * event's text follows the name, after a colon if it is a sentence of its own.
+ */
 function Text({ board, event: { kind, id, name, text, entry } }: { board: Board; event: BoardEvent }) {
   const exists =
     kind === "volume" || (kind === "node" && board.nodes.has(id)) || (kind === "service" && board.services.has(id));

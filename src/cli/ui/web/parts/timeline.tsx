@@ -39,7 +39,8 @@ export function Timeline<History extends PastPeriods>(props: Props<History>) {
   const recent = useRecent(session.board, view.range);
   const { since, until } = view.zoom ?? recent;
   const { value, error } = useFetch<Answer<History>>(`${path}/timeline?since=${since}&until=${until}`, recent);
-  // The charts do not wait for this answer, for which the leader looks at each minute.
+  // A separate request says which parts of the period have no history. It is slow, because the leader looks at each
+  // minute, so the charts do not wait for it. `nodes/ID` is split into `node` and the ID.
   const [type, name] = path.split(/s\/(.*)/);
   const coverage = useFetch<Coverage>(`past/${type}/objects?since=${since}&until=${until}&name=${name}`, recent).value;
   const shown = useMemo(() => value && { ...frameOf(value), groups: groups(value.history) }, [value]);
