@@ -101,15 +101,6 @@ onRealHosts(...needs(["btrfs", "rsync", "postgres"], "a failover", { timeout: 40
     shop = new StandbyShop(hosts);
     await shop.up("failover");
   }, 300_000);
-  afterEach(async () => {
-    for (const host of hosts.all)
-      console.log(
-        host.name,
-        await shop
-          .sh(host, "cat /run/skep/lease/holds.json; ip netns exec skep-lb ip -br a; ip netns exec skep-lb ss -uanp; :")
-          .catch(String),
-      ); // DEBUG
-  });
   afterAll(() => hosts?.end(), 120_000);
 
   test("does not follow a lost quorum, a restart of the daemon or a killed guard, which freeze nothing", async () => {
