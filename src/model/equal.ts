@@ -33,7 +33,7 @@ export interface DirtyInput {
   readonly current: ServiceSpec;
   /** The task's node, if it has one that exists. */
   readonly node: Node | undefined;
-  /** Finds a network by its id. Absent: other aliases always replace the task. */
+  /** Finds a network by its ID. Without this function, a change of network aliases always replaces the task. */
   readonly network?: (id: string) => Network | undefined;
 }
 
@@ -42,6 +42,7 @@ export function isDirty(input: DirtyInput): boolean {
   const { task, taskSpec, current } = input;
   if (task.revision === input.revision) return false;
   const differences = differencesOf(taskSpec, current);
+  // Most changes replace every task. Each of the following ones spares the tasks that it cannot affect.
   if (differences.rest) return true;
   if (differences.hooks && !predatesHooks(input)) return true;
   if (differences.placement && !nodeStillFits(input)) return true;
@@ -51,7 +52,7 @@ export function isDirty(input: DirtyInput): boolean {
   return differences.aliases && !swarmServesAliases(input);
 }
 
-/** Whether no task of one spec fits the other, wherever it runs. */
+/** Whether the change from one spec to the other replaces every task, whatever its node and state. */
 export function replacesAllTasks(from: ServiceSpec, to: ServiceSpec): boolean {
   return differencesOf(from, to).rest;
 }
@@ -91,6 +92,7 @@ function compare(taskSpec: ServiceSpec, current: ServiceSpec): Differences {
       differs(routedPortsOf) ||
       differs(tlsPortsOf) ||
       differs(clientAddressMode) ||
+      // A new label brings replicas that were spread out onto one node, with the data that they share.
       gathersReplicas(taskSpec, current),
   };
 }
@@ -105,8 +107,9 @@ function opensPorts(from: ServiceSpec, to: ServiceSpec): boolean {
 }
 
 /**
- * The values of `skep.client-address` that need new tasks. `hasStrictPorts` is not compared, because it changes only
- * along with something else, and no client's spec has it.
+ * The `skep.client-address` label, as far as a change of it needs new tasks: `keep` counts as no label, and so does any
+ * value without a public port. `hasStrictPorts`, which sets the default, is not compared: it changes only along with
+ * something else, and no client's spec has it.
  */
 function clientAddressMode(spec: ServiceSpec): string | undefined {
   const value = clientAddress.of(spec);
@@ -150,7 +153,10 @@ function sorted<T>(items: readonly T[], keyOf: (item: T) => string): readonly T[
   return items.toSorted((a, b) => (keyOf(a) < keyOf(b) ? -1 : Number(keyOf(a) > keyOf(b))));
 }
 
-/** A spec below format 8 lacks the hooks of its Compose file, whose next deploy must not replace its tasks. */
+/**
+ * Whether the task is from a Compose file that was deployed before Skep stored lifecycle hooks (format level 8). The
+ * next deploy adds the hooks to the spec although the file is unchanged, which must not replace the task.
+ */
 function predatesHooks({ task, taskSpec }: DirtyInput): boolean {
   return (
     !task.identity && !taskSpec.task?.container?.hooks && taskSpec.annotations?.labels[defaultsLabel] !== undefined

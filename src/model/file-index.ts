@@ -21,7 +21,7 @@ interface Listed {
   /** Relative to the mounted path. "" is that path itself. */
   readonly name: string;
   readonly mode: number;
-  /** Who sent it, if it is untracked. */
+  /** For a file that Git does not track: the checkout that sent it. */
   readonly sender?: string | undefined;
 }
 
@@ -92,6 +92,7 @@ export async function* filesInPack<File extends Pick<IndexedFile, "offset" | "si
   pack: AsyncIterable<Uint8Array>,
   files: readonly File[],
 ): AsyncGenerator<FileChunk<File>[]> {
+  // Sorted backwards, so that the next file of the pack can be popped off the end.
   const waiting = files.toSorted((a, b) => b.offset - a.offset || b.size - a.size);
   if (waiting.some(({ offset, size }, at) => offset + size > (waiting[at - 1]?.offset ?? Number.POSITIVE_INFINITY)))
     throw invalid("two files overlap");

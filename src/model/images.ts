@@ -15,7 +15,7 @@ export function imageHashInput(index: string): string {
 
 /** The leader's side of an upload. */
 export interface ImageIntake {
-  /** The blobs that the uploader must send. The others stay until it has created its image. */
+  /** Returns the digests that the uploader must send. The blobs that exist are kept until it has created its image. */
   missing(uploader: Uploader, digests: readonly string[]): Promise<readonly string[]>;
   /** Takes a piece of a blob in gzip, and resolves with the bytes taken so far. A repeated request adds nothing. */
   write(uploader: Uploader, upload: BlobUpload, piece: UploadPiece, signal: AbortSignal): Promise<number>;
@@ -50,7 +50,7 @@ export interface BlobUpload {
   /** The client chooses it. */
   readonly id: string;
   readonly digest: string;
-  /** Unpacked. */
+  /** The most bytes that the blob may have when it is decompressed. */
   readonly bytesMax: number;
 }
 
@@ -60,6 +60,6 @@ export interface BlobDirectories {
    * Calls `use` with a directory that has these blobs, and that nobody changes meanwhile. NotFound: a blob is missing.
    */
   lend<T>(digests: readonly string[], use: (directory: string) => Promise<T>): Promise<T>;
-  /** Lets `fill` put at most `bytes` into a directory in the form of `lend`, and keeps the wanted blobs. */
+  /** Lets `fill` write up to `bytes` into a directory with the layout of `lend`, and stores the blobs in `digests`. */
   adopt(digests: readonly string[], bytes: number, fill: (directory: string) => Promise<void>): Promise<void>;
 }

@@ -20,7 +20,10 @@ export const sentRootName = "files";
 const sentArchitecture = "files";
 const indexedArchitecture = "indexed-files";
 
-/** Tells project files from an image that an engine can run, and a single file from a directory. */
+/**
+ * Project files get a made-up platform, such as `folder/files`. It distinguishes them from a runnable image, and a
+ * directory from a single file.
+ */
 export function sentPlatform(isDirectory: boolean, isIndexed = false): Platform {
   return { architecture: isIndexed ? indexedArchitecture : sentArchitecture, os: isDirectory ? "folder" : "file" };
 }
@@ -59,7 +62,7 @@ export function sentFilesOf(mount: Mount): string | undefined {
   return imageIds.get(mount);
 }
 
-/** Each download looks at all mounts of its node. */
+/** A cache, because each download looks up the image of every mount on its node. */
 const imageIds = new WeakMap<Mount, string | undefined>();
 
 /** Whether the path names a file that Finder, Explorer or WSL writes beside a user's own. */
@@ -67,7 +70,10 @@ export function isDesktopMetadata(path: string): boolean {
   return /(^|\/)(\.DS_Store|\._[^/]+|Thumbs\.db)$|:Zone\.Identifier$/.test(path);
 }
 
-/** Tells a directory from any other at its path. A file system may reuse the inode of one that was just removed. */
+/**
+ * An ID that changes if the directory is deleted and created again. The birth time is preferred, because a file system
+ * may reuse the inode.
+ */
 export function directoryMark({ birthtimeNs, ino }: { readonly birthtimeNs: bigint; readonly ino: bigint }): string {
   return (birthtimeNs || ino).toString(36);
 }
@@ -75,7 +81,7 @@ export function directoryMark({ birthtimeNs, ino }: { readonly birthtimeNs: bigi
 /** Days that a node keeps a file that `--replace-changed` has replaced. */
 export const replacedKeptDays = 7;
 
-/** The content of a mount's `replaceChanged`. */
+/** A mount's `replaceChanged`: the files that a deploy may overwrite although they were changed on the node. */
 export interface Replaced {
   /** Relative to the mount's source, which is ".". */
   readonly names: readonly string[];
@@ -83,7 +89,7 @@ export interface Replaced {
   readonly round: number;
 }
 
-/** The round is a line that matches no file. */
+/** The text has one name on each line. The round is stored as a line such as `../#2`, which can name no file. */
 const roundLine = /^\.\.\/#(\d{1,9})$/;
 
 export function parseReplaced(text = ""): Replaced {

@@ -58,7 +58,10 @@ export function isRunning(task: Task): boolean {
   return isReady(task) && roleOf(task) !== "stranded";
 }
 
-/** Whether the task runs on, and stops once a delayed candidate among `slot` is prepared. */
+/**
+ * Whether the task still serves, but is about to stop: its replacement in `slot` (desired state READY) is being
+ * prepared, and waits for it.
+ */
 export function isGivingWay(task: Task, slot: Iterable<Task>): boolean {
   if (!isServing(task)) return false;
   for (const other of slot) if (other.desiredState === TaskState.READY && isLive(other)) return true;

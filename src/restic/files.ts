@@ -67,7 +67,8 @@ export function withPaths(
 ): { readonly args: readonly string[]; readonly wrapper?: readonly string[] } {
   const all = paths.map((path) => Buffer.from(typeof path === "string" ? bytesOfPath(path) : path));
   if (all.every((bytes) => bytes.equals(Buffer.from(bytes.toString())))) return { args: [...args, ...all.map(String)] };
-  // The full stop keeps a newline at the end.
+  // printf builds each path from octal escapes. `$(…)` would strip a final newline, so a full stop is appended, and
+  // removed again with `%.`.
   const octal = (bytes: Buffer): string => [...bytes].map((byte) => `\\${byte.toString(8)}`).join("");
   const variables = all.map((bytes, at) => `path${at}=$(printf '${octal(bytes)}.')`);
   const command = ['exec "$@"', ...all.map((_, at) => `"\${path${at}%.}"`)].join(" ");

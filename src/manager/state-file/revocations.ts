@@ -40,6 +40,7 @@ export async function revocationsSince(saved: View, later: readonly LaterState[]
   return { credentials: new Map(left.map((each) => [each.id, each])), removedNodeIds, secrets };
 }
 
+/** Returns the saved credential, with its later rights if it has lost any. Undefined: it was removed later. */
 function narrowed(saved: Credential, later: Credential | undefined): Credential | undefined {
   if (later === undefined) return undefined;
   const hasLost = saved.rights && later.rights && hasLostRights(saved.rights, later.rights);
@@ -58,7 +59,8 @@ export async function applyRevocations(
   { credentials, removedNodeIds, secrets }: Revocations,
   { nodeId, nowMs }: Restorer,
 ): Promise<void> {
-  // A release that would ignore these must refuse this data. The only manager reads the newest level.
+  // The format level is raised, so that an older version of Skep refuses this data instead of ignoring the suspensions
+  // and rotations. A restored swarm has only this manager, so no other manager can be too old for it.
   if (credentials.size + secrets.length > 0) await writer.update((tx) => raiseLevel(tx, newestLevel));
   for (const { id } of [...view.table("credential").all()]) {
     const row = credentials.get(id);

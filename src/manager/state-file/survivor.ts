@@ -42,7 +42,8 @@ export function restoredNodeId({ header, store }: Backup, host: RestoringHost): 
   const namesakes = [...store.table("node").by("hostname", host.hostname)];
   const isHere = ({ status, description }: Node): boolean =>
     host.addresses.some((each) => each === status?.addr || each === description?.overlay?.dataPathAddr);
-  // Workers reconnect to a former manager's address. A namesake on another host would then share its id with this host.
+  // A unique hostname identifies the node, unless this host has the address of a former manager. The old workers
+  // reconnect to that address, so a worker with the same hostname would come back and share its ID with this host.
   const isNameEnough = namesakes.length === 1 && !header.members.some(({ addr }) => addr === host.advertiseAddr);
   const own = isNameEnough ? namesakes : namesakes.filter(isHere);
   if (own.some(({ id }) => id === header.nodeId)) return header.nodeId;
@@ -60,6 +61,8 @@ export async function removeLostManager(backup: Backup, writer: Writer, survivor
   for (const task of tasks)
     await writer.update((tx) => tx.setStatus(task.id, orphanedStatus(task, wallTime(nowMs), "the swarm was restored")));
   for (const row of [...store.table("volume").all()]) {
+    // A volume's *home* is the node that has its data. A snapshot that is newer than the saved state may show that the
+    // data has left the survivor since. Data whose home is the lost manager is marked as missing.
     const last = row.home === nodeId ? await survivor.lastSnapshot?.(row.id) : undefined;
     const isLater = last !== undefined && last.timeMs > millis(header.madeAt);
     await writer.update((tx) => {
@@ -76,7 +79,10 @@ export async function removeLostManager(backup: Backup, writer: Writer, survivor
   });
 }
 
-/** Returns the row after a later snapshot. If another host made it, the data had moved, and the home's copy is stale. */
+/**
+ * Updates a volume's row from a snapshot that `hostname` made after the state was saved. If that is not the home, the
+ * data had moved, so that host becomes the home. An unknown host counts as the lost manager.
+ */
 function savedOn(tx: Transaction, row: Volume, hostname: string, lostId: string): Volume {
   const namesakes = [...tx.table("node").all()].filter((node) => nodeName(node) === hostname);
   if (namesakes.some(({ id }) => id === row.home)) return row;

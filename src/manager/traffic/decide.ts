@@ -38,6 +38,10 @@ export interface TrafficObservation {
   readonly wasBlocked: boolean;
 }
 
+/**
+ * `starved`: the old tasks got traffic that the canaries missed. `unknown`: a node cannot count requests. `unproven`: a
+ * site's canaries have not yet shown that their 5xx rate is acceptable.
+ */
 export function blocksPromotion({ kind }: TrafficAssessment): boolean {
   return kind === "starved" || kind === "unknown" || kind === "unproven";
 }
@@ -45,10 +49,12 @@ export function blocksPromotion({ kind }: TrafficAssessment): boolean {
 /** The same object if the row needs no change. */
 export function decided(service: Service, spec: ServiceSpec, observation: TrafficObservation, nowMs: number): Service {
   const { assessment, ageMs, forMs, wasBlocked } = observation;
+  // There are too few readings to tell anything yet.
   if (assessment.kind === "counting") return service;
   const afterMs = canaryPromoteAfter.of(spec);
   const promoteAt = service.updateStatus?.canary?.promoteAt;
   const isAutomatic = afterMs !== undefined;
+  // Without `promote-after`, the canaries are due once the update has paused for a user to promote them.
   const isDue = isAutomatic
     ? promoteAt !== undefined && ageMs >= afterMs
     : service.updateStatus?.state === UpdateState.PAUSED;
@@ -60,7 +66,8 @@ export function decided(service: Service, spec: ServiceSpec, observation: Traffi
     if (wantsPromotion && isTried) return withCanariesPromoted(service, healthyText(spec), nowMs);
     return stored ? withoutNote(service, "canary") : service;
   }
-  // The stored note may be all that is left of the missed traffic. A user who promotes needs no count.
+  // "Cannot tell" must not replace a note that the canaries missed traffic, which may be the only record of that. Nor
+  // does it matter to a user who promotes by hand.
   const needsNoUnknownNote = stored?.reason === "no-traffic" || !isAutomatic;
   if (assessment.kind === "unknown" && needsNoUnknownNote) return service;
   const isTooEarly = stored === undefined && forMs < noteAfterMs;

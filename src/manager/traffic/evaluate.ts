@@ -22,7 +22,10 @@ const noiseBytesPerSecond = 200;
 const byteSamplesMin = 5;
 
 export type TrafficAssessment =
-  /** `served`: a canary got more than polls. `even`: so far it got about as much as the old tasks, which may be nothing. */
+  /**
+   * `served`: a canary got more than polls. `even`: so far it got about as much as the old tasks, which may be nothing.
+   * `starved`: the old tasks got traffic that the canaries missed.
+   */
   | { readonly kind: "served" | "even" | "starved" }
   /** The next readings will tell. */
   | { readonly kind: "counting" }
@@ -41,6 +44,7 @@ export interface Evidence {
 export function evaluateTraffic({ running, endedRequests, wasStarved }: Evidence): TrafficAssessment {
   const canaries = running.filter(({ isCanary }) => isCanary);
   const old = running.filter(({ isCanary }) => !isCanary);
+  // `got` and `busiest` are the requests of the busiest canary and of the busiest old task.
   const got = highest(canaries, ({ requests }) => requests);
   const busiest = Math.max(
     endedRequests,
@@ -48,13 +52,17 @@ export function evaluateTraffic({ running, endedRequests, wasStarved }: Evidence
   );
   const peak = highest(canaries, ({ rates }) => rates?.high ?? 0);
   if (exceedsPolls(got, peak, old)) return { kind: "served" };
+  // A canary got requests faster than polls arrive, and at least half as many as the busiest old task.
   if (peak > pollRateMax && 2 * got >= busiest && running.every(isCounted)) return { kind: "even" };
+  // A canary may trail by a late start or by chance, but never by more requests than it got.
   const missedMax = Math.min(got, Math.max(lagMax, deviationsMax * Math.sqrt(got)));
   const isStarved = busiest - got > missedMax || (wasStarved && got === 0);
   if (isStarved && canaries.every(isCounted)) return { kind: "starved" };
   const why = running.find((each) => !isCounted(each))?.failure;
+  // A node could not count a task's requests, so the received bytes have to do.
   if (why !== undefined) return evaluateBytes(canaries, old, wasStarved || busiest > got) ?? { kind: "unknown", why };
-  // An old task that keeps restarting must not hold the assessment up.
+  // Each task needs a rate, which takes two readings. An old task that started after the canaries is exempt, so that
+  // one that keeps restarting cannot delay the result forever.
   const isMeasured = ({ rates, isCanary, isFromStart }: Tally) => rates !== undefined || !(isCanary || isFromStart);
   return { kind: running.every(isMeasured) ? "even" : "counting" };
 }

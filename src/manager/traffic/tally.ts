@@ -2,7 +2,7 @@
 
 import type { TaskTraffic } from "../../gen/skep/v1/dispatcher.ts";
 
-/** The samples of a canary's bytes count after this time, because the first samples cover its start. */
+/** A canary's received bytes are ignored for this long, because the first samples include its startup traffic. */
 const canarySampledAfterMs = 20_000;
 /** A shorter time between two readings gives no rate, because one poll would look like a burst. */
 const rateWindowMinMs = 1_800;
@@ -32,7 +32,7 @@ export interface Reading {
   readonly isLate: boolean;
   /** The time since this leader's first round. */
   readonly watchedMs: number;
-  /** A text says why the node gave no count. */
+  /** The node's request counter for the task, or a string that says why the node has none. */
   readonly count: TaskTraffic | string;
   readonly bytesPerSecond: number | undefined;
 }
@@ -51,6 +51,8 @@ export function tallied(before: Tally | undefined, reading: Reading): Tally {
   const windowMs = last === undefined ? 0 : count.readMs - last.readMs;
   return {
     isCanary,
+    // `isNew`: the node began to count with this reading. After the first round, that means earlier requests were
+    // missed.
     isFromStart: known.isFromStart && !(count.isNew && watchedMs > 0),
     requests: known.requests + added,
     rates: windowMs >= rateWindowMinMs ? widened(known.rates, (1000 * added) / windowMs) : known.rates,

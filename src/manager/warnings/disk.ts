@@ -10,12 +10,16 @@
 import { periodsPerDay as day, periodsPerHour as hour, longStepMs, type Series, windowOf } from "./series.ts";
 
 export const diskDays = 3;
+/**
+ * Three forecasts: each looks back over `count` windows of `length`, and warns if the disk fills within `horizon`. All
+ * times here, including `hour` and `day`, are numbers of five-minute periods.
+ */
 const scales = [
   { length: hour, count: 6, horizon: day },
   { length: 6 * hour, count: 4, horizon: 3 * day },
   { length: day, count: diskDays, horizon: 3 * day },
 ];
-/** The warning ends when the losses of these spans all leave this much time. */
+/** The warning ends when the disk would last for `horizon` at the rate of each of these recent spans. */
 const ending = { spans: [6 * hour, day], horizon: 7 * day };
 /** A full disk stops filling, but its warning must stay open. */
 const endingFreeShare = 0.05;
@@ -52,9 +56,9 @@ function forecastOf(free: Series, now: number, { length, count, horizon }: (type
   }
   const dailyLoss = lossOver(free, day);
   if (dailyLoss !== undefined) rate = Math.min(rate, dailyLoss / Math.min(day, count * length));
-  // A disk without a yesterday may give its growth back tonight.
+  // With less than a day of history, a nightly cleanup may still free the space, so the forecast is only half a day.
   const periodsMax = dailyLoss === undefined ? day / 2 : horizon;
-  // The oldest window may begin before a cleanup.
+  // The least free space is taken without the oldest window, which may show the disk before a cleanup.
   const periods = leastOf(free, Math.min(day, (count - 1) * length)) / rate;
   return rate > 0 && periods <= periodsMax ? { fullInMs: periods * longStepMs, bytesPerDay: rate * day } : undefined;
 }

@@ -1,4 +1,5 @@
-// Reads the series of one host, asks the decisions about them, and words what they find.
+// Reads one host's history of memory, CPU and disk usage, has host.ts and disk.ts decide whether it deserves a warning,
+// and writes the warning's text.
 
 import { humanDuration } from "../../base/index.ts";
 import type { PastDisk, Usage } from "../../docker/index.ts";
@@ -20,7 +21,7 @@ export interface HostSources {
   readonly usageOn: (nodeId: string) => Usage;
 }
 
-/** A function words the warning. Undefined: the warning stays as it is. */
+/** A function: the warning applies, and the function returns its text. "end": it is over. Undefined: no change. */
 type Finding = (() => string) | "end" | undefined;
 
 export async function hostFindings(
@@ -71,7 +72,7 @@ function largestText(
   return largest.length === 0 ? "No task reports usage there." : `Largest services: ${largest.join(", ")}.`;
 }
 
-/** One warning stands for all disks of a host. Those that it no longer measures have no say. */
+/** One warning covers all disks of a host. A disk without a current sample is ignored. */
 async function diskFinding(node: Node, { pastUsage, time }: HostSources): Promise<Finding> {
   const { Disks } = await pastUsage.disks(node.id, rangeOf(time.nowMs, longStepMs, diskDays * periodsPerDay + 1));
   const verdicts = Disks.flatMap((disk) => {

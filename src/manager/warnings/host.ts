@@ -20,13 +20,17 @@ const memoryEnds = [
   { share: 0.85, minutes: 60 },
 ];
 
-/** `minutes`: the last hour. `week` matters only for the end. */
+/**
+ * `minutes` has the last hour, one share a minute. `week` has one share for each five-minute *period*, and matters only
+ * for the end of a warning. Returns whether the warning begins or ends, or undefined for no change.
+ */
 export function memoryVerdict(minutes: Series, week: Series): Verdict {
   if (memoryBegins.some(({ share, minutes: length }) => windowOf(minutes, length)?.every((each) => each >= share)))
     return "begin";
   if (!memoryEnds.some(({ share, minutes: length }) => windowOf(minutes, length)?.every((each) => each < share)))
     return undefined;
   const bursts = burstsIn(week.slice(-3 * day), calmShare.memory, 1);
+  // Memory that filled repeatedly in three days, last within a day and a half, will probably fill again.
   const recurs = bursts.length > 1 && (bursts.at(-1)?.ago ?? 0) < 1.5 * day;
   return recurs ? undefined : "end";
 }
@@ -43,6 +47,7 @@ export function cpuVerdict(week: Series): Verdict {
   const current = earlier.pop();
   if (current === undefined || current.ago > 0) return undefined;
   const hasHistory = week.filter((share) => share !== null).length >= day;
+  // The CPU must stay full for twice as long as its longest earlier burst, within the limits of `cpuBurst`.
   const usual = Math.max(hasHistory ? cpuBurst.min : cpuBurst.unknown, ...earlier.map(({ length }) => 2 * length));
   const window = windowOf(week, Math.min(usual, cpuBurst.max));
   const fullCount = window?.filter((share) => share >= fullShare).length ?? 0;

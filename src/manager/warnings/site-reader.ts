@@ -1,4 +1,5 @@
-// Reads the requests of one service's sites, asks the decision about them, and collects the facts for its message.
+// Reads the request history of one service's sites, has site.ts decide whether their share of 5xx deserves a warning,
+// and collects the facts for its message.
 
 import type { Clock } from "../../base/index.ts";
 import type { PastRequests } from "../../docker/index.ts";
@@ -13,7 +14,10 @@ import { longStepMs, periodsPerDay, rangeOf, type Series } from "./series.ts";
 import { type Counts, recentShareOf, siteVerdict, thresholdOf, usualShareOf } from "./site.ts";
 
 const hourMs = 3_600_000;
-/** The errors of a service without tasks have a problem of their own. They stay in the series for this long. */
+/**
+ * A warning begins only once a task has run for this long. The 5xx from a time without tasks are reported as another
+ * problem, and take this long to leave the recent history.
+ */
 const servingMinMs = 2 * 60_000;
 /** The newest failed requests from which an early warning takes its paths. */
 const sampleMax = 500;
@@ -28,7 +32,7 @@ export interface SiteSources {
 
 type Facts = Pick<ErrorWarning, "share" | "usualShare" | "paths">;
 
-/** A function collects the facts of the warning. Undefined: the warning stays as it is. */
+/** Returns "end" if no warning applies, undefined for no change, or a function that collects the warning's facts. */
 export async function siteFinding(
   service: Service,
   sources: SiteSources,
@@ -41,7 +45,8 @@ export async function siteFinding(
   const hasServed = [...store.table("task").by("service", id)].some(
     (task) => isWanted(task) && isTaskRunning(store, task) && Math.abs(clock.now() - statusAtMs(task)) >= servingMinMs,
   );
-  // The week matters only to a site that fails at the lowest threshold.
+  // The threshold depends on the site's usual share of 5xx, which takes a week of history to find. That read is skipped
+  // if not even the lowest possible threshold is reached.
   if (!open && (!hasServed || siteVerdict(minutes, thresholdOf(0)) !== "begin")) return undefined;
   const week = { ...rangeOf(nowMs - hourMs, longStepMs, 7 * periodsPerDay), isLocal: false };
   const usualShare = open ? open.usualShare : usualShareOf(countsOf(await pastUsage.requests(name, week)));
@@ -56,6 +61,7 @@ function countsOf({ RequestsPerSecond, ErrorsPerSecond, MeasuredSeconds }: PastR
 }
 
 async function pathsOf({ id, name }: Service, { accessLogs, time }: SiteSources): Promise<readonly string[]> {
+  // The last quarter of an hour. The status 0 stands for a request that got no response.
   const filter = { sinceMs: Math.floor(time.nowMs - hourMs / 4), untilMs: 0, statuses: ["5xx", "0"], slow: false };
   const query = { services: new Map([[id, name]]), site: "", tail: sampleMax, cursor: "", filter };
   return failingPaths((await accessLogs.read(query)).Entries);

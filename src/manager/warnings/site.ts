@@ -13,6 +13,7 @@ export interface Counts {
 }
 
 const parts = 5;
+/** The length of a part in each of the two windows, which therefore cover 5 and 50 minutes. */
 const partMinutes = [1, 10];
 const errorsMin = 20;
 const usualFactor = 3;
@@ -25,6 +26,7 @@ const sustained = { periods: 3, requestsMin: 20 };
 
 /** The median of each day's worst quarter of an hour. Undefined: no whole day had enough requests. */
 export function usualShareOf({ requests, errors }: Counts): number | undefined {
+  // -1 marks a period with too few requests. A quarter of an hour counts with the lowest share among its periods.
   const shares = requests.map((count, at) =>
     count && count >= sustained.requestsMin ? (errors[at] ?? 0) / count : -1,
   );
@@ -48,7 +50,7 @@ export function thresholdOf(usualShare: number | undefined): number {
 /** `minutes`: the last hour. */
 export function siteVerdict(minutes: Counts, threshold: number): Verdict {
   const windows = partMinutes.map((length) => totalOf(minutes, parts * length));
-  // A few good requests prove nothing either, unless they are all that the longer window has.
+  // The warning ends below half the threshold. The short window decides that only if it has enough requests.
   const evidence = windows.find((window) => window && window.requests * threshold >= errorsMin / 2) ?? windows.at(-1);
   if (evidence && evidence.share < threshold / 2) return "end";
   const isBad = (length: number, ago = 0, errors = partErrorsMin): boolean => {
@@ -57,6 +59,7 @@ export function siteVerdict(minutes: Counts, threshold: number): Verdict {
   };
   const begins = partMinutes.some((length) => {
     const badParts = Array.from({ length: parts }, (_, part) => isBad(length, part * length)).filter(Boolean).length;
+    // The whole window is bad, as are four of its parts, its last part, and the last five minutes.
     return isBad(parts * length, 0, errorsMin) && badParts >= parts - 1 && isBad(length) && isBad(parts);
   });
   return begins ? "begin" : undefined;

@@ -31,6 +31,7 @@ export function chooseZone(
   // keeps an intermittent measurement from sending it back.
   const possible = others.find(([zone, latency]) => zone > current && !isFar(latency));
   if (possible) return possible[0];
+  // The node is far from its own zone and from all later ones, so it founds a zone with the first unused index.
   let free = 1;
   while (used.has(free) && free < zonesMax - 1) free += 1;
   return free;

@@ -7,6 +7,10 @@ import { isJob, isOnNode, isTerminal, isWanted, nodeName, stateOf } from "../../
 import { type MigrationService, type MigrationStatus, type PortStateName, portStateNames } from "../docker/index.ts";
 import { conflictText, dockerConflictsOf } from "../model/index.ts";
 
+/**
+ * `held`: the service's published ports are closed in Skep. `rules`: firewall rules send clients to Skep's tasks, while
+ * Docker still has the sockets. `open`: Skep has the sockets too.
+ */
 export const portStates: Readonly<Record<PortStateName, ImportedPorts>> = {
   held: ImportedPorts.HELD,
   rules: ImportedPorts.RULES,
@@ -38,6 +42,7 @@ function encodeImported(
 ): MigrationService {
   const tasks = [...view.table("task").by("service", service.id)];
   const live = tasks.filter((task) => isWanted(task) && !isTerminal(stateOf(task)));
+  // A *held* service may not start yet. Its tasks have the desired state READY: their containers are only created.
   const waiting = live.filter(({ desiredState }) => desiredState === TaskState.READY);
   return {
     ID: service.id,
@@ -48,7 +53,7 @@ function encodeImported(
     Desired: Math.max(live.length, openSlots(view, service)),
     Prepared: waiting.filter((task) => stateOf(task) === TaskState.READY).length,
     Running: live.filter((task) => isTaskRunning(view, task)).length,
-    // Before its node has answered, a task that was free to start may run.
+    // In a held service, every task that was ever allowed to start counts until its node reports that it has ended.
     Stopping: tasks.filter((task) => isOnNode(task) && (isHeld ? task.desiredState > TaskState.READY : !isWanted(task)))
       .length,
   };

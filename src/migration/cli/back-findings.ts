@@ -14,6 +14,7 @@ export interface Sides {
   readonly networks: readonly Network[];
 }
 
+/** A volume or directory (`source`) that a migrated service writes in Skep, but did not write in Docker. */
 interface Gain {
   readonly service: ServiceRecord;
   readonly source: string;
@@ -37,7 +38,7 @@ export function backFindings(
         return [blocks(`${name} was removed in Docker, so it cannot be rolled back: remove it in Skep too`)];
       if (group.state !== "skep" || skepSpec === undefined || !dockerIds.has(id)) return [];
       if (now === undefined) return [differs(`${name} was removed in Skep, but will run again in Docker`)];
-      // The values may be passwords.
+      // Only the names of the changed fields are shown, because their values may be passwords.
       const fields = differences(skepSpec, now).map(({ Field }) =>
         Field.replace(/^TaskTemplate\.(ContainerSpec\.)?/, ""),
       );
@@ -64,6 +65,7 @@ function addedFindings(
     ];
   const networks = new Set(group.networkIds.map((id) => networkNames.get(id)));
   const isConnected = networkTargets(spec).some((id) => networks.has(networkNames.get(id) ?? id));
+  // `stopsFirst` marks a group with a fixed subnet, which a host can have in only one of the two swarms.
   if (isConnected && group.stopsFirst)
     return [
       blocks(
@@ -95,7 +97,10 @@ function gainedData({ groups }: Journal, skepSpecs: ReadonlyMap<string | undefin
     });
 }
 
-/** Only the group's own exclusive services are sure to stop in Skep before Docker starts its writers. */
+/**
+ * Blocks the rollback if Skep could still write the group's data when Docker starts. The only safe writers are the
+ * group's own services that never run in both swarms at once (`single` or `stopsFirst`).
+ */
 function gainedFindings(gains: readonly Gain[], group: GroupRecord): MigrationIssue[] {
   const data = new Set(group.services.flatMap((service) => dataOf(service.spec)));
   return gains

@@ -105,8 +105,10 @@ async function findOrInit(
   if (own === undefined) throw new CliError("this manager is not a ready node of the Docker swarm");
   const locked = members.find(({ info }) => info.LocalNodeState === "locked");
   if (locked) throw new CliError(`Skep is locked on ${nameOf(locked)}: run skep swarm unlock there`);
+  // The *sponsor* is a running Skep manager, through which the others join.
   const sponsor = [own, ...members].find(({ info }) => info.ControlAvailable);
   const skepIds = new Set((await sponsor?.host.skep.get<Node[]>("/nodes"))?.map(({ ID }) => ID));
+  // A migration's swarm is recognized by its own VXLAN port. A host that is in any other Skep swarm is a *stranger*.
   const isForMigration = sponsor?.info.Cluster?.DataPathPort === cluster.DataPathPort;
   const stranger = members.find(
     ({ info }) =>

@@ -11,7 +11,7 @@ import type { MigrationHost, MigrationHosts } from "./hosts.ts";
 
 export const hostFlags = sshFlags;
 
-/** `[ssh://HOST] [GROUP...]`. No group's name has a scheme, unless a stack's label has one. */
+/** Splits `[ssh://HOST] [GROUP...]`. The first argument is the host if it starts with a URL scheme. */
 export function splitArguments(args: readonly string[]): { url: string | undefined; names: readonly string[] } {
   const hasUrl = /^[a-z+]+:\/\//.test(args[0] ?? "");
   return { url: hasUrl ? args[0] : undefined, names: args.slice(hasUrl ? 1 : 0) };
@@ -27,7 +27,8 @@ export async function connect(
   const machine = url === undefined ? machineOf(client, io) : machineAt(url, io);
   if (machine === undefined)
     throw new CliError("migration does not support tcp:// addresses: specify a manager as ssh://USER@HOST");
-  // DOCKER_HOST usually names the old swarm's engine.
+  // The CLI's own connection may lead to Skep or, as DOCKER_HOST usually does, to the old swarm's engine. It is reused
+  // for whichever it is.
   const given = url === undefined ? await client.negotiate().catch(ignoreCliError) : undefined;
   const first = await hostOf(machine, given?.isSkep === false ? { engine: client } : given && { skep: client });
   let nodes: Promise<readonly Node[]> | undefined;
@@ -66,6 +67,7 @@ export async function swarmInfo(client: Client): Promise<SwarmInfo> {
   return (await client.get<Info>("/info")).Swarm;
 }
 
+/** Completes the pair of clients for a machine, one for its Docker Engine and one for its Skep daemon. */
 async function hostOf(machine: Machine, given: { engine?: Client; skep?: Client } = {}): Promise<MigrationHost> {
   const skep = given.skep ?? machine.skep(given.engine && skepSocket);
   return {

@@ -32,6 +32,7 @@ export async function startCopied(
   const unknown = names.find((name) => !Services.some((service) => isNamed(name, service)));
   if (unknown !== undefined) throw new CliError(shown(`no such stack or service: ${unknown}`));
   const chosen = Services.filter((service) => names.length === 0 || names.some((name) => isNamed(name, service)));
+  // A copied service is created `Held`, with its ports closed: its containers exist, but do not start.
   const staged = chosen.filter(({ Held, Ports }) => Held || Ports !== "open");
   if (staged.length > 0) {
     io.stdout.write(

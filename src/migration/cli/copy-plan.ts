@@ -81,6 +81,7 @@ export function dataRows(
     tasks.map(({ ServiceID, Slot, NodeID = "" }) => [`${ServiceID}.${Slot}`, newNames.get(NodeID)]),
   );
   const rows = plan.services.flatMap((service) => {
+    // `homes` has the old node of each replica. Its data goes to the node on which Skep has placed that replica.
     const places = service.homes.map(({ slot, nodeId }) => ({
       slot,
       from: oldNames.get(nodeId) ?? nodeId,
@@ -94,6 +95,7 @@ export function dataRows(
       .filter((mount) => isOnNode(mount) || (isBind(mount) && !isDockerSocket(mount)))
       .flatMap((mount) =>
         (places.length > 0 ? places : anywhere).map(({ slot, from, to }) => {
+          // A source with a template such as `{{.Node.Hostname}}` has another name on the new node.
           const [old, renamed] = [from, to].map((node) =>
             sourceIn(mount.Source ?? "", service, slot, places.length > 0 ? node : undefined),
           );

@@ -70,7 +70,9 @@ export async function goBack(hosts: MigrationHosts, names: readonly string[], fl
     .filter((group) => isUnderway(group) || (group.state === "skep" && chosen.some(({ name }) => name === group.name)))
     .map((group): GroupSwitch => ({ group, direction: "back" }));
   const services = new Map((await engine.get<Service[]>("/services")).map((service) => [service.ID, service]));
+  // A migrated service that somebody has redeployed in Docker is first scaled to zero there again.
   await parkAgain(revivedIn(journal.groups, services), migration);
+  // A killed command may have left the temporary service that reads Docker's secrets.
   await removeReader(hosts);
   if (switches.length > 0) await activateNodes(migration);
   await adoptRecreated(switches, skep);
@@ -156,6 +158,7 @@ async function findingsFor(
     hosts,
   );
   const present = new Set(inSkep.map(({ Spec }) => Spec.Name));
+  // A `single` service must never run in both swarms at once.
   const removed = services.filter(({ name, single }) => single && !present.has(name));
   // Skep's API has forgotten a removed service, while its containers may still be stopping.
   const stopping = await mapAtMost(removed.length > 0 ? journal.swarm.nodes : [], callsAtOnce, async (node) => {

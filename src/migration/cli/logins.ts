@@ -35,6 +35,7 @@ interface Repository {
   readonly groups: readonly string[];
 }
 
+/** `missing`: the lookup failed for a reason other than authorization. `silent`: the registry timed out. */
 type Access = "granted" | "denied" | "missing" | "silent";
 
 /** The timeout for a registry request in `move check`. */

@@ -29,15 +29,18 @@ export function recordsOf(
   }));
 }
 
+/** Checks the groups that are about to migrate against those that have, and against the services in Skep. */
 export function startFindings(
   chosen: readonly GroupRecord[],
   migrated: readonly GroupRecord[],
   inSkep: readonly MigrationService[],
 ): readonly MigrationIssue[] {
+  // A `Held` service is only prepared in Skep. The others may run there already.
   const free = new Set(inSkep.flatMap(({ Name, Held }) => (Held ? [] : Name)));
   const migratedNetworks = new Map(migrated.flatMap(({ name, networkIds }) => networkIds.map((id) => [id, name])));
   return chosen.flatMap(({ name: group, services, networkIds }) => {
     const blocks = (text: string): MigrationIssue => ({ level: "blocks", group, text });
+    // A migrated group that shares a network or the name with this one, which must therefore have appeared later.
     const parent =
       networkIds.map((id) => migratedNetworks.get(id)).find(Boolean) ??
       migrated.find(({ name }) => name === group)?.name;

@@ -37,7 +37,7 @@ export async function requireConsent(question: string, { yes }: RunFlags, io: Io
     throw new CliError(`${io.stdin.isTerminal ? "" : "\n"}Cancelled. In a script, pass --yes.`);
 }
 
-/** All groups without names. */
+/** Returns the named groups, or all groups if `names` is empty. */
 export function selectGroups<G extends { readonly name: string }>(
   groups: readonly G[],
   names: readonly string[],
@@ -89,7 +89,8 @@ export async function runSwitches(
       throw error;
     }
   };
-  // A healthy group that is only watched costs the hosts nothing, so the next group may leave. The user's limit is strict.
+  // Only so many groups switch at once. A group that already runs in Skep and is merely being watched gives its place
+  // to the next, unless the user has set `--parallelism`.
   const run = async (some: readonly GroupSwitch[]): Promise<boolean[]> => {
     const arrivals: Promise<boolean>[] = [];
     const leave = (groupSwitch: GroupSwitch) =>
@@ -102,7 +103,8 @@ export async function runSwitches(
     await Promise.allSettled(arrivals);
     return Promise.all(arrivals);
   };
-  // A group that stops first is down while Skep prepares it, so it must not wait behind the other groups.
+  // A group with a fixed subnet stops in Docker before Skep prepares it. Such groups go last, so that their downtime is
+  // not spent competing with the others.
   const isLast = ({ group, direction }: GroupSwitch) =>
     direction === "forward" && group.stopsFirst && !isUnderway(group);
   try {

@@ -34,6 +34,7 @@ async function importService(name: string, body: ServiceImport, skep: Client): P
     try {
       return (await skep.post<{ ID: string }>("/skep/v1/move/services", { body })).ID;
     } catch (error) {
+      // On a retry, a conflict may mean that the earlier try did create the service.
       const mayPass = error instanceof DaemonError && (error.status >= 500 || (error.status === 409 && tries > 1));
       if (!mayPass) throw error;
       const id = (await importedIds(skep).catch(ignoreCliError))?.get(name);
@@ -50,6 +51,7 @@ async function importedIds(skep: Client): Promise<ReadonlyMap<string, string>> {
 function importOf({ spec, single, homes, ports, job }: PlannedService, ids: SkepIds): ServiceImport {
   return {
     Spec: translateService(spec, ids),
+    // An exclusive service must never run in both swarms. `Homes` are the nodes on which Docker ran its replicas.
     Exclusive: single !== undefined,
     Homes: homes.flatMap(({ slot: Slot, nodeId }) => {
       const NodeID = ids.get(nodeId);

@@ -49,6 +49,7 @@ interface Run {
 export async function startMigration(run: Run): Promise<number> {
   const { hosts } = run;
   const [begun, docker] = await Promise.all([findMigration(hosts), swarmInfo(hosts.first.engine)]);
+  // A migration without a journal, on a host outside Docker's swarm, is a copy to new hosts.
   if (begun && !begun.journal && docker.LocalNodeState === "inactive") return startCopied(begun.status, run);
   if (begun && docker.Cluster && docker.Cluster.ID !== begun.status.DockerClusterID)
     throw new CliError(
@@ -87,6 +88,7 @@ async function migrateFurther(run: Run): Promise<boolean> {
   if (hasAll && names.length === 0 && [...(await dockerServices(run)).keys()].every((id) => migratedIds.has(id)))
     return true;
   const surveyed = await survey(begun?.journal, run);
+  // The user may name a group that has migrated already. Only those have a `state`, and they are skipped.
   const groups = selectGroups<Group>([...surveyed.plan.groups, ...migrated], names).filter(
     (each) => !("state" in each),
   );
@@ -151,6 +153,7 @@ async function withPausedNodesActive<T>({ swarm, skep }: Migration, work: () => 
   return work();
 }
 
+/** Restores the paused nodes in Skep, sets the availability of Docker's nodes, and tells the user what is left. */
 async function conclude(isComplete: boolean, run: Run): Promise<number> {
   const { hosts, io } = run;
   const journal = await readJournal(hosts.first.skep);
@@ -165,7 +168,7 @@ async function conclude(isComplete: boolean, run: Run): Promise<number> {
   const added = [...inDocker.values()].flatMap(({ ID, Spec }) =>
     known.has(ID) || Spec.Labels?.[readerLabel] !== undefined ? [] : (Spec.Name ?? ID),
   );
-  // A deploy to a drained swarm starts no container.
+  // Once everything has migrated, Docker's nodes are drained, so that a stray deploy there starts no container.
   await (left + added.length === 0 ? migration.changeNodes(() => "drain") : settleNodes(migration, run.flags));
   if (!isComplete)
     throw new CliError(

@@ -1,4 +1,6 @@
-// Creates a staged service, with the facts that it had in Docker's swarm and that no spec contains.
+// Creates a service that migrates from Docker's swarm. It is *staged*: its tasks are prepared, but do not start. It
+// keeps what no spec contains: each slot's node (its *home*), the ports that Docker assigned, and whether it has
+// finished.
 
 import { invariant, SwarmError, type WallTime } from "../../base/index.ts";
 import { ImportedPorts, type Service, type SlotHome, type Task, TaskState } from "../../gen/skep/v1/objects.ts";
@@ -89,7 +91,10 @@ function assignedPorts({ spec, ports }: ImportRequest): readonly PortConfig[] {
   });
 }
 
-/** Drops a home from an earlier import if Docker has run the slot elsewhere since. The scheduler makes a new row. */
+/**
+ * Forgets on which node an earlier import found the slot's volume, if Docker has run the slot elsewhere since. The
+ * scheduler then records the new node.
+ */
 function dropOutdatedVolumes(tx: Transaction, service: Service, spec: ServiceSpec, { slot, nodeId }: SlotHome): void {
   for (const { id, isOnlyCopy } of localDataOf(spec, service.id, slot)) {
     const row = tx.table("volume").get(id);

@@ -1,4 +1,5 @@
-// Stages and releases imported services, and switches their ports.
+// Starts and stops the services that were imported from Docker's swarm, and switches their ports. A *staged* service
+// (`isHeld`) has its containers created, but does not start them.
 //
 // `service.imported` is outside the spec, so no deploy changes it. The tasks of a staged service have the desired state
 // READY. With the ports in the state `rules`, a node has the DNAT rule, which comes before Docker's rule, and leaves
@@ -37,9 +38,11 @@ export function switchServices(tx: Transaction, requests: readonly SwitchRequest
     const before = importedOf(service, request);
     const { isStaged = before.isHeld, ports = before.ports } = request;
     const tasks = [...tx.table("task").by("service", service.id)];
+    // A service that is staged again remembers the node on which each slot runs at this moment (its *home*).
     const homes = isStaged && !before.isHeld ? presentHomes(before.homes, tasks) : before.homes;
     // This write also makes the orchestrator look at all slots.
     tx.put("service", { ...service, imported: { ...before, isHeld: isStaged, ports, homes } });
+    // Failed tasks are retried at once on request, and whenever the service is told to start.
     if (!request.retries && request.isStaged !== false) continue;
     for (const slot of Map.groupBy(tasks, slotKeyOf).values()) if (budget > 0) budget -= retry(tx, slot);
   }

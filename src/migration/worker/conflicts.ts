@@ -29,6 +29,7 @@ export function isWriting({ state }: ContainerSummary): boolean {
  * directories such as /etc/localtime without `readonly`.
  */
 export function sharedData(migration: MigrationState, skep: Writer, docker: Writer): string | undefined {
+  // These services may run in both swarms at once.
   if (migration.sharedServices.includes(skep.serviceName)) return undefined;
   const isSameService = skep.serviceName === docker.serviceName;
   const isVolume = (id: string): boolean => !id.startsWith("/");
@@ -51,6 +52,7 @@ export function intrudersAmong(
       if (data !== undefined) return [{ container, service: skep.serviceName, data }];
     }
     const service = docker.serviceName;
+    // Even without shared data, Docker must not run a service that Skep has taken over.
     return migration.releasedServices.includes(service) ? [{ container, service, data: undefined }] : [];
   });
 }

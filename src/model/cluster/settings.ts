@@ -1,7 +1,8 @@
 // The swarm's settings that have a default. A value that a user has set always wins.
 //
-// Three defaults could cut traffic or stop a task of an upgraded swarm. Single nodes and services keep the earlier value
-// until that cannot happen. `manager/safeguards/exceptions.ts` decides which.
+// Three defaults, the *safeguards*, are stricter than in earlier versions, and could cut traffic or stop a task of an
+// upgraded swarm. So individual nodes and services keep the earlier value until that cannot happen.
+// `manager/safeguards/exceptions.ts` decides which.
 
 import type { BackupSettings, SafeguardExceptions } from "../../gen/skep/v1/objects.ts";
 import type { ClusterSpec } from "../../gen/skep/v1/specs.ts";
@@ -17,7 +18,7 @@ export interface SwarmSettings {
 interface Setting {
   readonly default: string;
   readonly stored: (swarm: SwarmSettings) => string | undefined;
-  /** The earlier value, and the list of those that keep it. */
+  /** The default of earlier versions, and the name of the swarm's list of nodes or services that still get it. */
   readonly exception?: { readonly value: string; readonly list: Exclude<keyof SafeguardExceptions, "_unknownFields"> };
 }
 
@@ -63,7 +64,7 @@ export function awaitsSafeguards({ level, spec }: SwarmSettings = {}): boolean {
   return (level || safeguardsLevel) < safeguardsLevel && spec?.defaults !== "0.10";
 }
 
-/** Whether backups are set up, and include checkouts. */
+/** Whether backups are set up, and include the paths that projects mount from a checkout on a node. */
 export function savesCheckouts(swarm: SwarmSettings | undefined): boolean {
   return swarm?.backups !== undefined && settingOf("checkouts", swarm) === "on";
 }

@@ -25,7 +25,7 @@ const lineMax = 700;
  * @limit Notifications: size of a message; further problems follow in the next
  */
 const bodyBytesMax = 30 * 1024;
-/** The workflows of Teams have changed their hosts before, so their path counts too. */
+/** A webhook of Microsoft Teams is recognized by its host or, because those hosts have changed before, by its path. */
 const workflowHost = /\.(logic\.azure|api\.powerplatform|powerautomate|flow\.microsoft)\.com$/;
 const workflowPath = /\/triggers\/[^/]+\/paths\/invoke\/?$/;
 
@@ -96,6 +96,7 @@ function teamsCard(text: string): object {
   return { type: "message", attachments: [{ contentType: "application/vnd.microsoft.card.adaptive", content }] };
 }
 
+/** Failures come first, then warnings, and then resolved problems. */
 function rank({ hasEnded, severity }: Alert): number {
   return hasEnded ? 2 : Number(severity !== "failure");
 }
@@ -120,12 +121,18 @@ function lineOf({ hasEnded, severity, message, remedy }: Alert): string {
   return `${severity === "failure" ? "Failure" : "Warning"}: ${message}${remedy && ` Try: ${remedy}`}`;
 }
 
-/** Markdown would drop two asterisks, even on different lines. A backslash would show in the chats that read none. */
+/**
+ * Replaces asterisks with a lookalike if there are two or more, because Markdown would take them for emphasis. Escaping
+ * them would leave visible backslashes in chats without Markdown.
+ */
 function withoutEmphasis(text: string): string {
   return text.indexOf("*") === text.lastIndexOf("*") ? text : text.replaceAll("*", "∗");
 }
 
-/** Escapes users' text, so that it mentions nobody, hides no link and begins no line. It adds zero-width spaces. */
+/**
+ * Keeps users' text from starting a new line, mentioning somebody or hiding a link. A zero-width space breaks up
+ * `@name`, `](url)` and `&amp;`, but not the `@sha256:` of an image.
+ */
 function asChatText(text: string): string {
   return text
     .replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]+/gu, " ")

@@ -10,7 +10,10 @@ import { alternatives } from "./values.ts";
 const quotedMax = 64;
 const unknownNamesMax = 10;
 
-/** Refuses the first fault that the stored spec does not have, because an earlier release stored any text. */
+/**
+ * Throws for the first invalid label. One that was already invalid in the `stored` spec passes, because earlier
+ * versions stored any text, and such a service must remain updatable.
+ */
 export function validateLabels(spec: ServiceSpec, stored?: ServiceSpec, labels = skepLabels): void {
   for (const label of labels) {
     const fault = faultOf(label, spec);
@@ -30,6 +33,7 @@ function refuseIdleRules(spec: ServiceSpec, stored: ServiceSpec | undefined): vo
   if (text !== undefined) throw rpcError("InvalidArgument", text);
 }
 
+/** Whether a label seems meant as an access rule, such as `skep.http.pasword` or `skep.http.basicauth`. */
 function looksLikeGuard(name: string): boolean {
   if (/^skep\..*(password|allow)$/.test(name)) return true;
   const words = /^skep\.https?\.(.{1,64})$/.exec(name)?.[1]?.split(/[._-]/) ?? [];

@@ -3,7 +3,9 @@
 import { type Cidr, isAddress, parseCidr, parseRange, rpcError, startsIn } from "../../base/index.ts";
 import type { Node } from "../../gen/skep/v1/objects.ts";
 
-/** Inner addresses come from a reserved range, so no real host has one. */
+/**
+ * Each node gets an *inner address* for use inside the WireGuard tunnel, from 240.0.0.0/12, which no real host uses.
+ */
 export const innerAddresses = { first: 0xf0_00_00_00, prefix: 12 } as const;
 
 /** The ranges that the internet does not route. Tailscale and others use the last. */
@@ -39,13 +41,19 @@ export function isInnerAddress(address: string): boolean {
   return address.startsWith("240.");
 }
 
-/** The address by which the rows of overlay networks, and the warnings of other nodes, name this node. */
+/**
+ * The address that identifies the node in overlay networks. It is the data path address, unless that is not IPv4 or
+ * another node has it too (`isAliased`). Then it is the inner address.
+ */
 export function overlayHostOf({ description, addressing }: Node): string {
   const { own, dataPathAddr = "" } = description?.overlay ?? {};
   return own && addressing?.isAliased ? addressing.innerAddr : dataPathAddr;
 }
 
-/** The addresses that lead to the node and are on none of its devices. */
+/**
+ * The node's addresses outside a NAT: its advertised address and the one that the leader sees, unless they are among
+ * the host's `own` addresses.
+ */
 export function outsideAddressesOf({ description, status, addressing }: Node): readonly string[] {
   const own = description?.overlay?.own?.addresses;
   const known = new Set([status?.addr ?? "", addressing?.seenAddr ?? ""]);

@@ -1,4 +1,5 @@
-// Rules for standalone containers in overlay networks, which nodes and managers share.
+// Rules for standalone containers in overlay networks, which nodes and managers share. An *attachment* is the address
+// of one such container in one network. On each node, an overlay network is a *bridge* network of the engine.
 
 import { SwarmError } from "../../base/index.ts";
 
@@ -60,7 +61,7 @@ export interface Reservation {
   readonly options: Readonly<Record<string, string>>;
   /** The user's settings, changed so that the container finds the names of its networks. */
   dns(asked: DnsSettings): DnsSettings;
-  /** Ends the address, unless `refresh` found a container that has it. */
+  /** Releases the address, unless `refresh` has found a container that uses it. */
   release(): void;
 }
 

@@ -30,7 +30,10 @@ export function strictPortsOf(spec: ServiceSpec): readonly PortConfig[] {
   return modeOf(spec) === "strict" ? publicPortsOf(spec) : [];
 }
 
-/** A port on the loopback has only local clients, often a reverse proxy that the task trusts by its subnet. */
+/**
+ * The ports that are not bound to the loopback. Those are exempt because their client is often a local reverse proxy,
+ * which the task trusts for coming from its own subnet.
+ */
 export function publicPortsOf(spec: ServiceSpec): readonly PortConfig[] {
   return spec.endpoint?.ports.filter(({ hostIp }) => !isLoopbackOnly(hostIp)) ?? [];
 }

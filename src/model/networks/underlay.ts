@@ -20,7 +20,10 @@ export function tunnelMtuOf(mtus: readonly number[]): number {
   return mtus.reduce((least, mtu) => (mtu > 0 ? Math.min(least, mtu - wireguardBytesIpv6) : least), tunnelMtuMax);
 }
 
-/** The largest packet of an overlay network that fits into the node's tunnel. Undefined: it needs no tunnel. */
+/**
+ * The largest packet of an overlay network that fits into the node's WireGuard tunnel. Undefined: it needs no tunnel,
+ * because encryption is off, or is not forced and the node has no peers outside its private network.
+ */
 export function tunnelledMtuOf(node: Node, encryption: string | undefined): number | undefined {
   if (encryption !== "always" && (encryption === "off" || !isExposed(node))) return undefined;
   return tunnelMtuOf([node.description?.overlay?.mtu ?? 0]) - overheadIpv4;

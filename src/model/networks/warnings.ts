@@ -64,7 +64,10 @@ export function lostAddressOf(node: Node): string | undefined {
   return lostAddressIn(node.description?.overlay);
 }
 
-/** Returns the data-path address if no device has it. A node reports that device's MTU, so it then reports 0. */
+/**
+ * Returns the node's data path address if none of the host's interfaces has it any more. The sign of that is an MTU of
+ * 0, because a node reports the MTU of that interface.
+ */
 export function lostAddressIn(ability: OverlayAbility | undefined): string | undefined {
   return ability?.missing && ability.mtu === 0 ? ability.dataPathAddr || undefined : undefined;
 }

@@ -15,7 +15,10 @@ export const reportedDisksMax = 10;
 /** Image names per request from a node to the leader. */
 export const askedImageKeysMax = 500;
 
-/** Percent of a disk's space, or of its inodes. */
+/**
+ * Percentages of a disk's space or inodes. With a limit of 80%, old images are removed above 80% until 70% is reached,
+ * and the node is under disk pressure from above 90% until below 85%.
+ */
 export interface DiskBounds {
   readonly removeAbove: number;
   readonly removeDownTo: number;
@@ -58,7 +61,7 @@ export function diskDirectoryText({ use, path }: Pick<DiskSpace, "use" | "path">
   return `${use === "skep" ? "Skep's" : use === "data" ? "the data" : "the engine's"} directory ${path}`.trimEnd();
 }
 
-/** Why the node ranks last. Undefined: it has room, or it is down and reports nothing. */
+/** The node's disk pressure, for which the scheduler prefers other nodes. Undefined: it has none, or is not ready. */
 export function diskPressureOf({ status }: Node): string | undefined {
   return status?.state === NodeState.READY ? status.diskPressure?.message : undefined;
 }
@@ -73,6 +76,7 @@ export function imageKey(reference: string): string {
 
 /** Tests whether a key is among the wanted keys. An engine accepts a shortened id. */
 export function imageMatcher(wanted: ReadonlySet<string>): (key: string) => boolean {
+  // A shortened ID has the key `sha256:3f57`, or `3f57:latest` if it was written without the prefix.
   const shortIds = [...wanted].flatMap(
     (key) => /^(?:sha256:([0-9a-f]{4,63})|([0-9a-f]{4,63}):latest)$/.exec(key)?.slice(1).join("") ?? [],
   );

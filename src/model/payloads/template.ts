@@ -21,6 +21,7 @@ const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** @throws SwarmError InvalidArgument */
 export function expandPayload(use: PayloadUse, template: Uint8Array, sources: PayloadSources): Uint8Array {
+  // Once a secret is involved, an error shows only `plainReason`, which has no text from the template or its data.
   let isSensitive = use.kind === "secret";
   let plainReason = "the template is invalid";
   const refuse = (reason: string, detailed = reason): never => {

@@ -8,7 +8,10 @@ import { httpRoutes } from "../labels/sites.ts";
 import { clientAddressLabel } from "../networks/client-address.ts";
 import { hasOneSlot } from "../volumes/uses.ts";
 
-/** Identifies the service's group in the swarm. Empty: it has none, spreads its tasks, or follows its owner instead. */
+/**
+ * Returns `STACK/GROUP`, or "" if the service is in no group. The label is ignored on a service with several replicas
+ * or autoscaling, and on a sidecar, which runs wherever its owner does.
+ */
 export function groupKeyOf(spec: ServiceSpec): string {
   const name = placementGroup.of(spec) ?? noGroup;
   if (name === noGroup || !hasOneSlot(spec) || autoscalingOf(spec) || sidecarLabel.of(spec)) return "";
@@ -33,6 +36,7 @@ export interface ExpectedMember {
   readonly dataNode?: string;
 }
 
+/** The group's other services, as a deploy has listed them in a label before it has created them. */
 export function expectedMembersOf({ annotations }: ServiceSpec): readonly ExpectedMember[] {
   return parseExpectedMembers(annotations?.labels[expectedMembersLabel]);
 }

@@ -10,7 +10,7 @@ import { replicasOf } from "./policy.ts";
 
 const anyCount = { min: 0, max: Number.POSITIVE_INFINITY };
 
-/** Whether the autoscaler or the service's owner sets the number of replicas. */
+/** Whether the user does not set the replicas: the autoscaler does, or a sidecar has one for each task of its owner. */
 export function hasDerivedReplicas(spec: ServiceSpec): boolean {
   return autoscalingOf(spec) !== undefined || followsOwner(spec);
 }
@@ -19,7 +19,7 @@ function followsOwner(spec: ServiceSpec): boolean {
   return sidecarLabel.of(spec) !== undefined && replicasOf(spec) !== undefined;
 }
 
-/** The last result for each stored spec. Caches compare specs by identity. */
+/** The last result for each stored spec. Returning the same object matters, because other caches use specs as keys. */
 const scaledSpecs = new WeakMap<ServiceSpec, ServiceSpec>();
 
 /** The stored spec with the autoscaler's count, within the spec's bounds. The same object for other services. */

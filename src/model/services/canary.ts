@@ -44,7 +44,7 @@ export function trafficNoteOf({ notes, updateStatus }: Service): Note | undefine
   return updateStatus?.canary && (note as Note | undefined);
 }
 
-/** When `promote-after` continues an update. */
+/** The reason in the note of an automatic promotion, such as "after 5m without a failure". */
 export function healthyText(spec: ServiceSpec): string {
   const unseen = promotesGrpc(spec)
     ? " (Skep cannot detect gRPC errors that occur after the response has started)"
@@ -52,7 +52,10 @@ export function healthyText(spec: ServiceSpec): string {
   return `after ${canaryPromoteAfter.textIn(spec)} without a failure${unseen}`;
 }
 
-/** Warns once, when the labels come together. HAProxy reads no trailers. */
+/**
+ * Warns when a service first combines automatic promotion with a gRPC (h2c) route. gRPC reports late errors in HTTP
+ * trailers, which the proxy does not read.
+ */
 export function grpcCanaryWarning(spec: ServiceSpec, before: ServiceSpec | undefined): string | undefined {
   if (!promotesGrpc(spec) || (before && promotesGrpc(before))) return undefined;
   return `Skep cannot detect gRPC errors of ${spec.annotations?.name} that occur after the response has started, as in streaming calls. Make the health check fail on such errors, or remove ${canaryPromoteAfter.name} and promote manually.`;

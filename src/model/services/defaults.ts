@@ -49,7 +49,7 @@ function updateWithDefaults(spec: ServiceSpec, isRollback: boolean): UpdateConfi
   return { ...config, monitor: config.monitor ?? update.monitor, failureAction, ...(isDefaultOrder && { order }) };
 }
 
-/** The settings with Docker's defaults in the fields that the user left out. */
+/** Drops Skep's internal flags that record which fields the user left out. */
 function withoutUnsetMarks(marked: UpdateConfig): UpdateConfig {
   const { isOrderUnset: _, isFailureActionUnset: __, ...config } = marked;
   return config;

@@ -59,9 +59,10 @@ export interface EffectiveUpdate {
 }
 
 /**
- * The settings of an update or, while rolling back, those of a rollback. Without settings, a site starts first and
- * rolls back, and a rollback has the order of updates.
- * A task with an only copy is replaced stop-first, whatever the spec says. `onlyReads`: see `updatesReaders`.
+ * The settings of an update or, while rolling back, those of a rollback. By default, a service with a *site* (a route
+ * in the built-in proxy) uses start-first and rolls back on failure, and a rollback uses the order of updates. A
+ * service with data that only one task may write is replaced stop-first, whatever the spec says, unless its tasks have
+ * only read that data (`onlyReads`, see `updatesReaders`).
  */
 export function effectiveUpdateConfig(spec: ServiceSpec, rollingBack: boolean, onlyReads = false): EffectiveUpdate {
   const config = rollingBack ? spec.rollback : spec.update;
@@ -80,7 +81,7 @@ export function effectiveUpdateConfig(spec: ServiceSpec, rollingBack: boolean, o
   };
 }
 
-/** Whether the present update replaces tasks that had only read their directories when it began. */
+/** Whether the running update replaces tasks that had not written to their directories, so that it may start first. */
 export function updatesReaders({ onlyReadVersion, specVersion, updateStatus }: Service): boolean {
   const state = updateStatus?.state ?? UpdateState.UPDATING;
   return onlyReadVersion === specVersion && (state === UpdateState.UPDATING || state === UpdateState.ROLLBACK_STARTED);
@@ -133,7 +134,10 @@ export function fallbackRevisionOf({ revision, lastGoodRevision }: Service): num
   return lastGoodRevision === revision ? undefined : lastGoodRevision;
 }
 
-/** Whether a failure of the update would roll it back. Unasked, Skep returns only to a revision that has worked. */
+/**
+ * Whether a failure of the update would roll it back. If rollback is only the default action, and not the user's
+ * choice, it also takes an earlier revision that is known to have worked.
+ */
 export function rollsBackOnFailure(service: Service, spec: ServiceSpec): boolean {
   const { failureAction, isDefaultAction } = effectiveUpdateConfig(spec, false);
   if (failureAction !== UpdateFailureAction.ROLLBACK || service.previousRevision === undefined) return false;

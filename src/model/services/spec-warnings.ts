@@ -31,6 +31,7 @@ export interface SpecHistory {
   readonly mayOverlap?: boolean | undefined;
   /** Returns the specs of all services. */
   readonly specs?: () => readonly ServiceSpec[];
+  /** Whether a node is on record as having this volume or directory. */
   readonly hasHome?: (dataId: string) => boolean;
 }
 
@@ -69,17 +70,22 @@ function slowHealthcheckWarning(spec: ServiceSpec): string | undefined {
   return `${spec.annotations?.name} is replaced stop-first, and its health check needs ${seconds}s to reject a bad release and to accept the old one. Clients would get errors during that time. Give the health check an interval of 5s, and a start period if the program starts slowly.`;
 }
 
-/** Warns of replicas that `pin` puts on one volume, and of replicas that miss the data of the first. */
+/**
+ * Warns when several replicas write a volume or directory of the same name. Either they are kept on one node and write
+ * the same files, or they spread out and each node has separate data.
+ */
 function separateDataWarning(spec: ServiceSpec, { before, hasHome }: SpecHistory): string | undefined {
   const name = spec.annotations?.name;
   const writers = dataWriters.of(spec);
   const isTogether = keepsReplicasTogether(spec);
   const [first] = sharedDataOf(spec, "");
+  // With `many` or `replicas`, the user has declared that several writers are safe.
   if (first === undefined || writers === "many") return undefined;
   if (writers === "replicas" && isTogether) return undefined;
   const label = `${dataWriters.name}=replicas`;
   if (writers === "replicas")
     return `The label ${label} cannot keep the replicas of ${name} on one node, because of ${whyReplicasSpread(spec)}.`;
+  // The warnings below appear only when the situation arises or replicas are added, not at every update.
   const grows = (replicasOf(spec) ?? 0) > ((before && replicasOf(before)) ?? 0);
   if (isTogether) {
     const wasTogether = before !== undefined && keepsReplicasTogether(before);
@@ -88,6 +94,7 @@ function separateDataWarning(spec: ServiceSpec, { before, hasHome }: SpecHistory
   }
   // The control API keeps a Compose project's replicas with their data.
   if (keepsContainers(spec) || dataPolicy.of(spec) === "prefer") return undefined;
+  // Only data that exists already can be missed: a single replica has written it, or a node is known to have it.
   const wasAlone = before !== undefined && replicasOf(before) === 1;
   const sharedIds = new Set(sharedDataOf(spec, "").map(({ id }) => id));
   const data = localDataOf(withReplicas(spec, 1), "", 1)

@@ -37,6 +37,7 @@ export function withStop(service: Service, spec: ServiceSpec, nowMs: number): Se
   const settings = scheduleSettingsOf(spec);
   if (settings === undefined || !isScheduled(stopped)) return stopped;
   const inputs = { settings, nowMs };
+  // Pausing clears a job's queued run and next due time. The user's own pause flag is then put back as it was.
   const paused = pauseSchedule(endRun(stopped, { state: "replaced", message: stopReason }, inputs), inputs);
   return { ...paused, schedule: { ...paused.schedule, isPaused: stopped.schedule.isPaused } };
 }

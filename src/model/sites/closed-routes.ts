@@ -41,6 +41,7 @@ export function isOnLoopback(closed: Sockets): boolean {
   return loopbackSocketsOf(closed).length > 0;
 }
 
+/** `ports` has the closed ports, as `80/tcp`. `listening` has an address only for a loopback: `127.0.0.1:80/tcp`. */
 function loopbackSocketsOf({ ports, listening }: Sockets): readonly string[] {
   return listening.filter((socket) => ports.some((port) => socket.endsWith(`:${port}`)));
 }

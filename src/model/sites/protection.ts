@@ -67,8 +67,9 @@ export function routesOf(spec: ServiceSpec | undefined): readonly SiteClaim[] {
 }
 
 /**
- * Returns the guards at an address that `route` of this spec serves. A rollback can bring back a label that has no row.
- * That label holds too, so a rollback may close a route, and never opens one.
+ * Returns the guards at an address that `route` of this spec serves. They come from the stored rows, and also from the
+ * spec's own labels: a service rollback can bring back a label that has no row. So a rollback may close a route, but
+ * never opens one.
  */
 export function guardsAt(
   rows: Protections,
@@ -82,6 +83,8 @@ export function guardsAt(
     const held =
       row && protects(row[guard.key]) ? { guard, value: row[guard.key]?.value ?? "", route: row.id } : undefined;
     if (!value) return held ?? [];
+    // The spec has a label for this guard. A row of this route, or of a path below it, still wins, unless it is the
+    // route's own row and has no value. A row that is only inherited from a wider route loses to the label.
     const { name, path } = routeOfKey(row?.id ?? "");
     const isOwn = [route.name, address.name].includes(name) && pathCovers(route.path, path);
     const lacksValue = held?.value === "" && held.route === routeKey(route);
@@ -97,6 +100,7 @@ export function decidingRow(
   address = route,
 ): Protection | undefined {
   for (const name of new Set([address.name, wildcardOver(address.name)])) {
+    // Walks up the path: `/hooks/git`, `/hooks`, and then the root.
     for (let { path } = address; ; path = path.slice(0, path.lastIndexOf("/"))) {
       const row = rows.get(name + path);
       const set = row?.[key];
@@ -123,7 +127,10 @@ export function reaches(wider: SiteAddress, route: SiteAddress): boolean {
   return pathCovers(wider.path, route.path) || pathCovers(route.path, wider.path);
 }
 
-/** Returns the rows of wider routes whose guard holds for requests of the route. */
+/**
+ * Returns the rows of wider routes whose guard applies to some requests of the route. A wildcard's row for a longer
+ * path counts too: `*.example.com/admin` guards a part of `shop.example.com`.
+ */
 export function inheritedRows(rows: Protections, guard: SiteGuard, route: SiteAddress): readonly Protection[] {
   const paths = new Set([route.path]);
   for (const { id } of rows.all()) {

@@ -17,9 +17,9 @@ export interface ProxyFacts {
   faultOf(nodeId: string): string;
   /** The limit of `--site-connections auto` that the node's clients have recently reached, enforced or not. */
   reachedLimitOf(nodeId: string): ReachedLimit | undefined;
-  /** The further ids under which the proxies know services. */
+  /** The extra IDs (`SERVICE_ID--1`) that a service gets in the proxies when its routes need different rules. */
   aliases(): readonly string[];
-  /** With a `path`, the states have the `reach` of that route. */
+  /** The state of the site `name` on each node. With a `path`, each state also has the `reach` of that route. */
   statesOf(name: string, nodes: readonly Node[], path?: string): readonly ProxyState[];
 }
 
@@ -34,25 +34,26 @@ export interface ProxyState {
   readonly node: Node;
   /** `stale`: the proxy answers for the name, but lacks the site's newest change. */
   readonly state: "serving" | "stale" | "waiting" | "failed";
-  /** With the remedy. Empty unless the state is `failed`. */
+  /** What is wrong, and how to fix it. Empty unless the state is `failed`. */
   readonly fault: string;
   /** Whether the node has not connected to a task yet, or cannot do so. Absent: it connects. */
   readonly reach?: "unreached" | "unreachable" | undefined;
 }
 
 export interface RequestFacts {
-  /** Since this manager leads. The counts only grow. */
+  /** The requests to the old tasks and to the canaries since this manager became the leader. The counts only grow. */
   totalOf(serviceId: string): SideCounts;
   /** Sums the recent reports whose period began at or after the timestamp `sinceMs`. Returns undefined if there are none. */
   recentOf(serviceId: string, withinMs?: number, sinceMs?: number): RecentRequests | undefined;
   /** The requests since the last one that succeeded, as far as they came after this wall time. */
   failedInARow(serviceId: string, sinceMs: number): number;
+  /** Whether the node has reported request counts within this time. */
   isCounting(nodeId: string, withinMs: number): boolean;
   /** Up to an hour, oldest first. */
   historyOf(serviceId: string): readonly RequestPoint[];
   /** Of one step of `usagePeriodMs` on the monotonic clock. Undefined: the proxies have not covered that step. */
   sumsIn(step: number, serviceId: string): RequestSums | undefined;
-  /** Since this manager leads. */
+  /** The response times since this manager became the leader. */
   timesOf(serviceId: string): Pick<RequestSums, "timed" | "totalMs">;
 }
 

@@ -114,6 +114,7 @@ function parseRoute(text: string): Route | string {
   if (name === undefined) return "the name must be a DNS name, such as shop.example.com or *.example.com";
   if (port < 1 || port > portMax) return `the port must be from 1 to ${portMax}`;
   if (path.length > pathLengthMax) return `a path can have at most ${pathLengthMax} characters`;
+  // Whole segments, as in `/api/v1`, none of which is `.` or `..`.
   if (!/^(?:\/(?!\.\.?(?:\/|$))[\w.~-]+)*$/.test(path))
     return "a path may contain only letters, digits and the characters - . _ ~ between its slashes, and covers all paths below it";
   const isPlain = scheme.toLowerCase() === "http://";

@@ -55,7 +55,10 @@ export function tlsPortsOf(spec: ServiceSpec): readonly number[] {
   return routedPortsOf(spec).filter((port) => siteClaimsOf(spec).some((each) => each.port === port && each.speaksTls));
 }
 
-/** A proxy has one set of rules for an id. So a service gets an alias for each further set that its routes need. */
+/**
+ * The proxy keeps one set of rules for each service ID. If a service's routes need different rules, each further set is
+ * filed under an alias, such as `ID--1`.
+ */
 export const serviceAlias = (serviceId: string, number: number): string => `${serviceId}--${number}`;
 
 export const serviceOfAlias = (id: string): string => id.replace(/--\d+$/, "");

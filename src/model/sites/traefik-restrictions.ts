@@ -69,6 +69,7 @@ export function traefikRestrictions({ own, others, proxies, routes }: TraefikSet
   const otherLabels = others.map(labelsOf);
   const all = [...ownLabels, ...otherLabels];
   const mine = ownLabels.flatMap(routersOf).filter((router) => reachesPort(router, routes));
+  // Another service's router counts if it points at this service, or matches a route that no own router matches.
   const unrouted = routes.filter((route) => !mine.some((router) => matches(router, route)));
   const services = new Set(ownLabels.flat().flatMap(([key]) => /^http\.services\.([^.]+)\./.exec(key)?.[1] ?? []));
   const foreign = otherLabels.flatMap(routersOf).filter((router) => {
@@ -135,6 +136,7 @@ function matches(router: Router, { name, path }: Route): boolean {
 
 function routerRestrictions(router: Router, definitions: Labels): readonly Restriction[] {
   const { protocol, name, fields, labels } = router;
+  // A router without a protocol is a frontend of Traefik 1.
   if (protocol === "")
     return fields.flatMap(([key, value]) => firstVersionOption(key, value, `label ${quote(`traefik.${name}.${key}`)}`));
   const middlewares = listOf(fields, "middlewares");
@@ -166,7 +168,10 @@ function pathsOf(router: Router, sign: "" | "!"): readonly string[] {
   return found.flatMap(([, not, path = ""]) => (not === sign ? path : []));
 }
 
-/** `trusted`: the labels whose definitions can clear a middleware. */
+/**
+ * A middleware counts as harmless (*cleared*) only if the `trusted` labels define it, with harmless types alone.
+ * `definitions` has the labels of all services, and can only show that a middleware does restrict access.
+ */
 function middlewareRestrictions(
   references: readonly string[],
   protocol: string,
@@ -210,6 +215,7 @@ function entryPointRestrictions(
     lists.length === 0 || lists.some((list) => list.length === 0 || list.includes(name.toLowerCase()));
   const onEntryPoint = (name: string, found: readonly Restriction[]) =>
     isUsed(name) ? found.map((each) => ({ ...each, name: `${each.name} of the entry point ${quote(name)}` })) : [];
+  // Matches `--entrypoints.web.http.middlewares=auth` and `TRAEFIK_ENTRYPOINTS_WEB_HTTP_TLS_OPTIONS=mtls`.
   const flags =
     /(?:--|traefik_)entrypoints[._]([\w-]{1,100}?)[._]http[._](middlewares|tls[._]options)[=\s]['"]?([\w@,. -]+?)(?= -|[^\w@,. -]|$)/gi;
   return [
@@ -221,6 +227,7 @@ function entryPointRestrictions(
         isTls ? tlsRestrictions(names) : middlewareRestrictions(names, "http", definitions, definitions),
       );
     }),
+    // Traefik 1 has the form `--entrypoints=Name:web Address::80 Auth.Basic.Users:…`.
     ...[...text.matchAll(/--entrypoints[=\s]['"]?name:(\S+)(.*?)(?= --|$)/gim)].flatMap(([, name = "", options = ""]) =>
       onEntryPoint(
         name,

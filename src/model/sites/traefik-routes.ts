@@ -41,6 +41,7 @@ export function translateRouters(labels: ReadonlyMap<string, string>): Translati
 }
 
 function routesOf(rule: string, port: string | undefined, scheme = ""): readonly string[] | undefined {
+  // A token is a whole matcher such as Host(`example.com`), an operator, or any other single character.
   const tokens = rule.length <= ruleLengthMax ? [...(rule.match(/\w+\s*\([^()]*\)|&&|\|\||\S/g) ?? [])] : [];
   const alternatives = anyOf(tokens);
   if (alternatives === undefined || tokens.length > 0) return undefined;
@@ -58,7 +59,10 @@ interface Match {
   readonly path?: string;
 }
 
-/** Each of these functions consumes its tokens, and returns the alternatives. Undefined: no routes say the same. */
+/**
+ * A recursive descent parser: `anyOf` reads `||`, `allOf` reads `&&`, and `matcher` one term. Each consumes its tokens,
+ * and returns the alternative pairs of host and path. Undefined: routes cannot express the rule.
+ */
 function anyOf(tokens: string[]): readonly Match[] | undefined {
   let all = allOf(tokens);
   while (all && take(tokens, "||")) {
@@ -73,6 +77,7 @@ function allOf(tokens: string[]): readonly Match[] | undefined {
   while (all && take(tokens, "&&")) {
     const next = matcher(tokens);
     const pairs = all.flatMap((a) => next?.map((b) => [a, b] as const) ?? []);
+    // A route has one host and one path, so it cannot express `Host(a) && Host(b)`.
     const repeats = pairs.some(([a, b]) => Object.keys(a).some((key) => key in b));
     all = next && !repeats ? bounded(pairs.map(([a, b]) => ({ ...a, ...b }))) : undefined;
   }

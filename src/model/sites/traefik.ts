@@ -65,7 +65,10 @@ function settingsOf(task: ServiceSpec["task"]): string {
   return [task?.container?.command, task?.container?.args, task?.container?.env].flat().join(" ");
 }
 
-/** Traefik's Docker provider reads the labels of containers. If its settings are in a file, a Compose project suggests it. */
+/**
+ * Guesses whether Traefik uses its Swarm provider, which reads service labels, and not its Docker provider, which reads
+ * container labels. If no flag or variable tells, a Compose project suggests the Docker provider.
+ */
 function readsServices(proxies: readonly ServiceSpec[], spec: ServiceSpec): boolean {
   const settings = proxies.map(({ task }) => settingsOf(task)).join(" ");
   if (/providers[._](swarm|docker[._]swarmmode(?!=false))/i.test(settings)) return true;

@@ -36,7 +36,9 @@ export function requestedDrainMs(container: ContainerSpec | undefined): number |
   return text === undefined ? undefined : drainTime.parse(text);
 }
 
-/** Returns the draining time that a wait for the task's end must add. Such a wait has room for the short default. */
+/**
+ * The draining time to add to a timeout for the task's end. The default of 2 s counts as 0, as timeouts allow for it.
+ */
 export function longDrainMs(spec: ServiceSpec | undefined): number {
   return requestedDrainMs(spec?.task?.container) ?? (spec?.sites ? siteDrainMs : 0);
 }

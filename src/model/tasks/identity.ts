@@ -36,6 +36,7 @@ export function inheritedIdentity(
   keptHostname: string | undefined,
 ): ReplicaIdentity {
   const isSame = last !== undefined && sharesContainer(service, last.spec, next.spec);
+  // In a start-first update both tasks run at once, so the new one cannot reuse the container.
   const overlaps = last !== undefined && isLive(last.task) && next.task.desiredState > TaskState.READY;
   const hostname = hostnameFor(next, last, isSame && !overlaps, keptHostname);
   if (isSame && !overlaps) return { hostname, containerId: containerIdOf(last.task), nodeId: last.task.nodeId };
@@ -51,8 +52,11 @@ export function keepsContainers(spec: ServiceSpec): boolean {
 export function sharesContainer(service: Service, from: ServiceSpec, to: ServiceSpec): boolean {
   if (!from.task || !to.task?.container) return false;
   const { forceUpdate, container } = to.task;
+  // A template with the task's ID or name gives each task another container.
   if ([container.hostname, ...container.mounts.map(({ source }) => source)].some(namesTask)) return false;
   if (from.task.container?.hooks && !deepEqual(from.task.container.hooks, container.hooks)) return false;
+  // Raising `forceUpdate` normally recreates the container. A restart raises it too, but keeps the container. The
+  // service records the range of values that were only restarts.
   if (from.task.forceUpdate === forceUpdate) return !replacesAllTasks(from, to);
   if (![from.task.forceUpdate, forceUpdate].every((token) => isAmongRestarts(service, token))) return false;
   return !replacesAllTasks({ ...from, task: { ...from.task, forceUpdate } }, to);
@@ -74,7 +78,10 @@ function mayHaveRun(task: Task): boolean {
   return !neverStarted && desiredState > TaskState.READY && desiredState < TaskState.REMOVE;
 }
 
-/** A start-first replacement that fails or is rolled back leaves the older task in place. */
+/**
+ * Whether the older task, and not the younger one, has the replica's container. That happens when a start-first
+ * replacement fails or is rolled back.
+ */
 function hasOutlived(older: Task, younger: Task): boolean {
   if (isWanted(younger) || containerIdOf(older) === containerIdOf(younger)) return false;
   const wasGivenUp = hasFailed(younger) || younger.revision !== older.revision;
@@ -106,7 +113,10 @@ export function hostnameOfHolder(holder: TaskWithSpec): string {
   return hostnameFor(holder, holder, false, undefined);
 }
 
-/** A replica that started below format 8, or before it had data, has a hostname that its successor cannot derive. */
+/**
+ * Returns the hostname that must be stored for the replica, because it cannot be derived from its name. That is so if
+ * the replica started before format level 8, or before it had data.
+ */
 export function hostnameToKeep(holder: TaskWithSpec): KeptHostname | undefined {
   const replica = replicaNameOf(holder);
   const hostname = hostnameOfHolder(holder);

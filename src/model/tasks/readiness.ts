@@ -1,6 +1,7 @@
 // Whether a task is ready and, while it starts, how long it may take. Updates, moves, restores and problems share this.
 //
-// A migration can be silent for minutes, so silence never shortens the timeout. Only evidence of a wrong setting does.
+// A database migration at startup can be silent for minutes, so silence never shortens the timeout. Only evidence of a
+// wrong setting does.
 
 import { millis } from "../../base/index.ts";
 import { type ClosedPorts, type Task, TaskState } from "../../gen/skep/v1/objects.ts";
@@ -52,7 +53,8 @@ interface ReadinessFacts {
 export function evaluateReadiness(task: Task, { spec, provenPorts, isSiteDown }: ReadinessFacts): Readiness {
   const state = stateOf(task);
   if (isTerminal(state)) return { kind: "ended" };
-  // Such a health check only reports, so its retries need not cover the longest start.
+  // With `skep.unhealthy=serve`, a failing health check does not end the task, so its retries may be shorter than a
+  // slow start. Such a task still counts as starting.
   const isSlowStart = state === TaskState.STARTING && isUnhealthy(task) && servesUnhealthy(spec.task?.container);
   if (isUnhealthy(task) && !isSlowStart) return { kind: "unhealthy" };
   if (state !== TaskState.STARTING) return { kind: state === TaskState.RUNNING ? "ready" : "pending" };
@@ -85,12 +87,15 @@ function evidenceOf(closed: ClosedPorts, provenPorts: readonly number[]): Starti
   if (isOnLoopback(closed)) return "loopback";
   const isProven = (socket: string): boolean => provenPorts.some((port) => socket === `${port}/tcp`);
   if (parseSockets(closed.ports).named.every(isProven)) return undefined;
-  // Any port but the old one may be a side port, such as SSH, which opens before a migration.
+  // The update has changed the routed port. That is a mistake if the task still listens on the old one. Any other open
+  // port may be a side port, such as SSH, so it counts only if the task is not connected to a server either.
   const isUnconnected = closed.activity?.serverPorts.length === 0;
   return closed.listening.some((socket) => isProven(socket) || isUnconnected) ? "changed-port" : undefined;
 }
 
-/** A task that falls idle only after its timeout has already been left to the user. */
+/**
+ * Whether the task counted as idle before its timeout. If it fell idle only later, the decision stays with the user.
+ */
 function isIdleBy({ activity }: ClosedPorts, timeoutMs: number): boolean {
   return activity?.idleFromSeconds !== undefined && activity.idleFromSeconds * 1000 + idleAfterMs <= timeoutMs;
 }

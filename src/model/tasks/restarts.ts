@@ -65,13 +65,17 @@ export function recordAfterDeploy(
   const { restart } = task;
   const backoffMs = Math.max(1, policy.delayMs);
   if (restart === undefined || restart.backoffMs <= backoffMs) return undefined;
-  // A row of format 3 has no version, but a task's row does not change while it waits.
+  // The delay stays if it began under the current spec. A record of format level 3 has no `specVersion`, so the task's
+  // own version stands in: its row does not change while it waits.
   if ((restart.specVersion ?? task.meta?.version ?? specVersion) >= specVersion) return undefined;
   const notBeforeMs = Math.min(millis(restart.notBefore), Math.max(nowMs, createdAtMs(task) + policy.delayMs));
   return { ...restart, backoffMs, notBefore: restart.notBefore && wallTime(notBeforeMs) };
 }
 
-/** Whether the task ran for so long that earlier failures no longer count. So does a task that began in the future. */
+/**
+ * Whether the task ran for so long that earlier failures no longer count. A start far in the future counts too, because
+ * the clock was then set back.
+ */
 export function ranPastBackoffReset(task: Task): boolean {
   const since = task.restart?.runningSince;
   return since !== undefined && Math.abs(statusAtMs(task) - millis(since)) >= backoffResetMs;

@@ -47,7 +47,8 @@ export interface Predecessor {
 }
 
 /**
- * For a wanted task between ASSIGNED and RUNNING. `full`: the network in which its node has no address, but needs one.
+ * Explains a task between ASSIGNED and RUNNING that has not been told to stop. `full`: a network that has no free
+ * address for the task's node.
  */
 export function waitReasonOf(
   task: Task,
@@ -62,6 +63,7 @@ export function waitReasonOf(
       `network ${full.name} has no free address for the task's node (${full.allocation?.subnet ?? "no subnet"})`);
   if (reason !== undefined) return { stage: "node", reason, untilMs: undefined };
   const isDelayed = stateOf(task) === TaskState.READY && task.desiredState < TaskState.RUNNING;
+  // A *staged* service is being migrated from Docker Swarm, and may not start yet.
   if (isDelayed && isStaged(service)) return { stage: "move", reason: stagedText, untilMs: undefined };
   return (isDelayed ? waitAtReady(task, predecessor) : undefined) ?? waitForNode(task);
 }
@@ -121,7 +123,10 @@ function waitForNode(task: Task): WaitReason {
   };
 }
 
-/** Whether an update has yet to stop the old task, whose room the task may need. */
+/**
+ * Whether a stop-first update keeps the old task running until the new image is pulled. The new task has no node
+ * meanwhile, because it may need the old one's capacity. Rebalances and drains do not wait like this.
+ */
 function stopsAfterPull(task: Task, { task: old, node }: Predecessor): boolean {
   if (stateOf(task) >= TaskState.ASSIGNED || old.revision === task.revision || !isServing(old)) return false;
   return replacementOf(task)?.cause !== "rebalance" && node?.spec?.availability !== NodeAvailability.DRAIN;

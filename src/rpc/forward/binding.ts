@@ -1,4 +1,6 @@
-// The Forward service: the leader answers requests that other managers received, and any manager those of tasks.
+// The server side of the Forward service. With `ask`, the leader answers an API request that another manager received.
+// With `relay`, any manager answers one that a task sent to its node. Short requests to the leader share one connection
+// of `requestsProtocol` instead.
 
 import { setImmediate } from "node:timers/promises";
 import type { ServerDuplexStream } from "@grpc/grpc-js";
@@ -61,6 +63,7 @@ async function* answerTask(
 }
 
 async function* answerMessages({ status, headers, body }: ForwardAnswer): AsyncGenerator<ForwardedAnswer, void, void> {
+  // A stream's status and headers are sent at once. Any other response sends them with its first chunk.
   const live = body.kind === "stream";
   let isFirst = true;
   if (live) {

@@ -12,7 +12,9 @@ import { type ManagerCalls, requireLeader } from "./manager-calls.ts";
 
 /** The maximum number of batches that a node may send without a response: one is read while the other is sent. */
 export const batchesInFlightMax = 2;
-/** A stream on a long link needs more. The leader allows them by answering in advance. */
+/**
+ * A link with high latency needs more batches in flight. A *wide* stream gets the extra acknowledgements in advance.
+ */
 export const wideBatchesMax = 32;
 /** Log streams from nodes with a 1 MiB window; further streams get 64 KiB. */
 export const wideStreamsMax = 32;
@@ -44,6 +46,7 @@ async function* answer(
   invariant(node !== undefined, "a publisher is a member (R1)");
   const leader = requireLeader(manager);
   const answers = new Queue<LogPublished>("answers to a node that publishes logs", answersMax);
+  // Each empty response lets the node send one more batch.
   for (let allowed = batchesInFlightMax; isWide && allowed < wideBatchesMax; allowed++) answers.push({});
   const batches = withAcknowledgement(stream.incoming, () => answers.push({}));
   leader.logs.publish(node.nodeId, batches, stream.signal).then(

@@ -43,7 +43,7 @@ const closedByManager = new SwarmError("Aborted", "the manager closed the log st
 async function sendAll(
   stream: ClientDuplexStream<LogBatch, LogPublished>,
   batches: AsyncIterable<LogBatch>,
-  abortController: AbortSignal,
+  signal: AbortSignal,
 ): Promise<never> {
   const acknowledged = new Wake();
   let inFlight = 0;
@@ -54,14 +54,14 @@ async function sendAll(
   const iterator = batches[Symbol.asyncIterator]();
   try {
     for (;;) {
-      const step = await orAborted(iterator.next(), abortController);
+      const step = await orAborted(iterator.next(), signal);
       if (step.done) break;
-      await write(stream, step.value, abortController);
+      await write(stream, step.value, signal);
       inFlight += 1;
-      while (inFlight >= batchesInFlightMax) await acknowledged.wait(abortController);
+      while (inFlight >= batchesInFlightMax) await acknowledged.wait(signal);
     }
     stream.end();
-    return await untilAborted(abortController);
+    return await untilAborted(signal);
   } finally {
     // The iterator may be waiting for a line that never comes, so its end is not awaited.
     void iterator.return?.().then(undefined, () => undefined);

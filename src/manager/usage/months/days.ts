@@ -28,7 +28,7 @@ const figureNames = [
   "spaceQuality",
 ] as const;
 export type Figures = Record<(typeof figureNames)[number], number>;
-/** One whole measurement on a day is enough, so the highest counts. */
+/** Whether all of a stack's volumes were measured. A day keeps the higher value, so one whole measurement is enough. */
 export const spaceQualities = { partial: 1, whole: 2 } as const;
 
 /** What a leader has counted for one day. */
@@ -41,6 +41,7 @@ export const dateOf = (day: number): string => new Date(day * dayMs).toISOString
 export const monthOf = (day: number): string => dateOf(day).slice(0, 7);
 export const firstDayOf = (month: string): number => Date.parse(`${month}-01`) / dayMs;
 
+/** A row's `figures` is one flat list: all of `figureNames` for the 1st of the month, then for the 2nd, and so on. */
 export function figuresOn({ month, figures }: StackUsage, day: number): Figures {
   const first = (day - firstDayOf(month)) * figureNames.length;
   return Object.fromEntries(figureNames.map((name, at) => [name, figures[first + at] ?? 0])) as Figures;
@@ -53,7 +54,10 @@ export function countedDayOf(view: View, day: number): CountedDay | undefined {
     ?.days.find(({ number }) => number === day);
 }
 
-/** The rows of a month by their stack, with the counts of its days. The swarm's row has the key "". */
+/**
+ * Returns a month's stored rows by stack, with `counts` merged in. The extra row with the key "" belongs to the whole
+ * swarm, and lists the days that have been counted.
+ */
 export function rowsOfMonth(view: View, month: string, counts: readonly DayCount[]): ReadonlyMap<string, StackUsage> {
   const rows = new Map([...view.table("stackUsage").by("month", month)].map((row) => [row.stack, row]));
   const rowOf = (stack: string) => rows.get(stack) ?? StackUsage.fromPartial({ id: `${month}/${stack}`, month, stack });

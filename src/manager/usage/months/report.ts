@@ -21,10 +21,12 @@ export function reportOf(
   query: Query,
 ): Pick<MonthlyUsage, "Stacks" | "Incomplete"> {
   const { month, firstDay, today, isShown, withDays } = query;
+  // `rows` has one row for each stack. The row "" belongs to the whole swarm, and lists the days that were counted.
   const counted = new Map(rows.get("")?.days.map((day) => [day.number, day]));
   const allDays = Array.from({ length: 31 }, (_, at) => firstDayOf(month) + at).filter((day) => monthOf(day) === month);
   const days = allDays.filter((day) => day >= firstDay && day <= today);
   const dates = (some: readonly number[]) => listSome(some.map(dateOf), datesMax);
+  // Today and yesterday need only a provisional count. An earlier day needs a final one.
   const uncounted = days.filter((day) => !counted.get(day)?.isFinal && !(day >= today - 1 && counted.has(day)));
   const gapped = days.filter((day) => counted.get(day)?.missingSeconds);
   const unmeasured = days.filter((day) => counted.get(day)?.hasSpace === false && day < today);

@@ -10,7 +10,10 @@ import { dayMs, type Figures } from "./days.ts";
 /** The finest step that all 30 days have. */
 const stepMs = 300_000;
 
-/** A service that has had a name. The stacks `a` and `a_b` can both have a service `a_b_c`, one after the other. */
+/**
+ * Samples are stored by service name, and an owner is one of the services that have had that name. For example, the
+ * stacks `a` and `a_b` can both have a service `a_b_c`, one after the other.
+ */
 export interface Owner {
   readonly stack: string;
   readonly createdMs: number;
@@ -44,6 +47,7 @@ export async function sumSamples(samples: Samples, view: View, range: PastRange,
     for (const [at, time] of past.Times.entries()) {
       const seconds = past.MeasuredSeconds[at] ?? 0;
       const all = owners.get(name) ?? [];
+      // A period belongs to the last service that was created with this name before the period ended.
       const { stack = "" } = all.findLast(({ createdMs }) => createdMs < time * 1000 + stepMs) ?? all[0] ?? {};
       if (seconds === 0 || stack === "") continue;
       const sums = days.getOrInsertComputed(Math.floor((time * 1000) / dayMs), () => new Map()).getOrInsert(stack, {});
@@ -67,7 +71,7 @@ export async function sumSamples(samples: Samples, view: View, range: PastRange,
   return days;
 }
 
-/** The mean of each period, and the total that one second of a mean of 1 makes. */
+/** A figure's mean in each period, and the factor that turns mean × seconds into the unit of the total. */
 type Rate = readonly [means: readonly (number | null)[], scale?: number];
 
 /** The seconds of the range in which a service or a site may lack samples. */

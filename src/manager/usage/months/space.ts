@@ -1,4 +1,5 @@
-// Measures the space of each stack's volumes and backups. Data with a home counts there alone, so a move changes nothing.
+// Measures the disk space of each stack's volumes and backups. A volume counts only on its *home*, the node that has
+// its current data, so the copies that a move leaves on other nodes add nothing.
 
 import type { VolumeCopy } from "../../../gen/skep/v1/copies.ts";
 import type { Volume } from "../../../gen/skep/v1/volume.ts";
@@ -22,12 +23,14 @@ export async function measureSpace(
   volumes: Pick<NodeVolumes, "list">,
 ): Promise<ReadonlyMap<string, Space>> {
   const owners = ownersOf(view);
-  // A volume that an erasure has spared still has the label of a stack that nothing else remembers.
+  // Only known stacks count. A volume can outlive the erasure of its stack's data, and its label must not list that
+  // stack again.
   const known = new Set([...owners.values()].flatMap((all) => all.map(({ stack }) => stack)));
   for (const { id, declared } of view.table("project").all()) if (declared) known.add(id);
   known.delete("");
   const spaces = new Map<string, Space>();
   if (known.size === 0) return spaces;
+  // The totals of the first candidate that is a known stack. Without one, the result is a throwaway object.
   const spaceOf = (...stacks: readonly (string | undefined)[]): Space => {
     const stack = stacks.find((each) => known.has(each ?? ""));
     const space = { volumeBytes: 0, backupBytes: 0, spaceQuality: spaceQualities.whole };
@@ -40,6 +43,7 @@ export async function measureSpace(
   ];
   const add = (nodeId: string, { name, labels, usage }: VolumeCopy): void => {
     const row = view.table("volume").get(name);
+    // Skep's own staging and set-aside copies (`VOLUME.skep-staging-…`, `VOLUME.skep-aside-…`) do not count.
     if (parseCopyName(name) || (row?.home ?? nodeId) !== nodeId) return;
     const space = spaceOf(stackIn(labels), ...stacksOf(row));
     space.volumeBytes += usage?.diskBytes ?? usage?.bytes ?? 0;
@@ -52,15 +56,18 @@ export async function measureSpace(
   const measuring = [...view.table("node").all()].map(async ({ id: nodeId }) => {
     const homed = [...view.table("volume").by("home", nodeId)];
     const names = homed.map(({ id }) => id).filter((id) => isBindDirectory(id) && !isInsideAnother(id));
+    // Two requests: one without names for all volumes, and one for the bind-mounted directories, by their paths.
     const lists = [undefined, ...(names.length > 0 ? [names] : [])].map((each) =>
       volumes.list({ names: each, nodeIds: [nodeId], measure: true }),
     );
     for (const { copies } of (await Promise.all(lists)).flat()) {
       for (const copy of copies ?? []) add(nodeId, copy);
+      // The node returned no list, so each stack with data there is only partly measured.
       for (const row of copies ? [] : homed) spaceOf(...stacksOf(row)).spaceQuality = spaceQualities.partial;
     }
   });
   await Promise.all(measuring);
+  // The backup of a stack's project files has the ID `@files:STACK`.
   for (const { id, stack, size } of view.table("backup").all())
     if (size) spaceOf(isCheckoutId(id) ? id.slice(checkoutIdOf("").length) : stack).backupBytes += size.bytes;
   return spaces;

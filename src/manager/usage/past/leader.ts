@@ -16,7 +16,7 @@ interface Modules extends Pick<PastUsageModules, "clock" | "signal" | "own" | "c
   readonly requests: Pick<RequestFacts, "sumsIn">;
 }
 
-/** By ID: the services with a site, and the last step in which each had one. */
+/** By ID: the services behind the built-in proxy, and the last sampling step (of 10 s) in which each was. */
 type Sites = Map<string, { readonly name: string; readonly step: number }>;
 
 export function swarmTimeOf(
@@ -25,6 +25,7 @@ export function swarmTimeOf(
 ): SwarmTime {
   const nodes = () => [...store.table("node").all()].filter(({ status }) => status?.state !== NodeState.DOWN);
   const skewOf = (id: string) => store.table("node").get(id)?.status?.clockSkew?.offsetMs ?? 0;
+  // Until the nodes' clocks are measured again, the offsets that the previous leader stored stand in.
   const earlier = nodes().map(({ id }) => skewOf(id) - skewOf(self.nodeId));
   return new SwarmTime(clock, () => nodes().map(({ id }) => clockOffsetOf(id)), earlier);
 }
@@ -45,8 +46,9 @@ async function measure({ store, usage, requests }: Modules, sites: Sites, step: 
   const Sites: Record<string, Measured["Sites"][string]> = Object.create(null);
   for (const { id, name, hidden, oneOffOf } of store.table("service").all()) {
     const sum = measured.Services[id];
-    // Each `service run` has a new name.
+    // One-off services are left out: each `service run` has a new name, and would start a series of its own.
     if (sum && oneOffOf === undefined) Services[name] = sum;
+    // `hidden` is the internal port through which the proxies reach the service, so it has a site.
     if (hidden) sites.set(id, { name, step });
   }
   for (const [id, site] of sites) {

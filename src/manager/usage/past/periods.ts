@@ -13,6 +13,8 @@ export function periodsOf({ sinceMs, untilMs, stepMs, points = 1 }: PastRange, n
   const fromMs = Math.max(sinceMs, nowMs - keptMs);
   const toMs = Math.min(untilMs, nowMs);
   const countOf = (step: number) => (toMs > fromMs ? Math.ceil(toMs / step) - Math.floor(fromMs / step) : 0);
+  // A step that is not a multiple of five minutes needs one-minute slots, which only the last day has. The step must
+  // also be at least `stepMs`, or else yield at most `points` periods.
   const fits = (step: number) =>
     (step % monthSlotMs === 0 || Math.floor(fromMs / step) * step >= minutesSinceMs(nowMs)) &&
     (stepMs === undefined ? countOf(step) <= points : step >= stepMs);
@@ -38,6 +40,8 @@ export function figuresIn<K extends Kind>(
   const sums = new Float64Array(Times.length * names.length);
   const peaks = new Float64Array(sums.length);
   let hasGap = false;
+  // A tick is 10 s. The file has two ring buffers: five-minute slots for 30 days, and one-minute slots for the last
+  // day. Each period adds up its slots, from the finer ring where that has them.
   for (const [period, time] of Times.entries()) {
     const endTick = Math.min(((time + StepSeconds) * 1000) / usagePeriodMs, nowTick);
     for (let tick = (time * 1000) / usagePeriodMs, ring = monthRing; tick < endTick; tick += ring.ticksPerSlot) {

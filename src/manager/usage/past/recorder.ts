@@ -30,6 +30,8 @@ export async function record({ clock, time, copies, measure }: RecorderModules, 
   const pending = new Map<string, { series: string; ticks: number[]; values: number[] }>();
   let tick = 0;
   let ticksPending = 0;
+  // The *pulse* is an extra series that counts each tick's samples by kind, so that lost samples can be detected. It
+  // borrows the fields of a node's sample for those counts.
   let pulse = { ...noUsage };
   const write = (): void => {
     copies.add(tick, [...pending.values()]);
@@ -48,11 +50,13 @@ export async function record({ clock, time, copies, measure }: RecorderModules, 
   try {
     for (let step = -Infinity; ;) {
       step = Math.max(step + 1, Math.floor((clock.monotonic() - requestsSettleMs) / usagePeriodMs));
+      // A step is measured shortly after its end, when all proxies have reported its requests.
       const dueMs = (step + 1) * usagePeriodMs + requestsSettleMs;
       await sleep(clock, Math.max(0, dueMs - clock.monotonic()), signal);
       time.check();
       // After a stall of this process, the newest samples say nothing about that step.
       if (!time.isCertain || clock.monotonic() - dueMs > usagePeriodMs) continue;
+      // Converts the step of the monotonic clock into a tick since 1970, in the swarm's time.
       tick = Math.floor((time.nowMs - clock.monotonic()) / usagePeriodMs + 0.5) + step;
       const { Nodes, Services, Hosts = {}, Disks = {}, Sites } = await measure(step, signal);
       for (const [id, disks] of Object.entries(Disks))

@@ -18,11 +18,15 @@ export type Kind = keyof typeof figuresOf;
 export type FigureOf<K extends Kind> = (typeof figuresOf)[K][number];
 
 /**
- * The key of a series of the kind `node` that has a sample whenever a leader records. Its gaps are the history's. Its
- * figures count the other samples of that tick, so a series that has lost some is told from one that never had them.
+ * The key of the *pulse*, an extra series of the kind `node` that gets a sample whenever a leader records. So a gap in
+ * the pulse is a gap in the whole history. Its values count the other samples of the same tick, which tells lost
+ * samples from ones that were never taken.
  */
 export const pulseKey = "swarm";
-/** The figure of the pulse that counts a kind. A node has series of three kinds. */
+/**
+ * The field in which the pulse counts the samples of a kind. The names are only borrowed: `NanoCPUs` holds the number
+ * of service samples. The kinds `node`, `host` and `disk` share one field.
+ */
 export const pulseFigureOf = (kind?: Kind) =>
   kind === "service" ? "NanoCPUs" : kind === "site" ? "MemoryBytes" : "RxBytesPerSecond";
 
@@ -50,5 +54,8 @@ export function diskOf(name: string): Pick<DiskUsage, "Use" | "Path"> {
 
 export const diskUseOf = (use = ""): DiskUsage["Use"] => (use === "skep" || use === "data" ? use : "engine");
 
-/** The series of an erased service keeps only its ticks, which the pulse has counted. No service has such a key. */
+/**
+ * An erased service leaves an anonymous series of zeros, so that the pulse's counts still add up. Its key has this
+ * prefix, with which no service name can start.
+ */
 export const erasedKeyPrefix = "-";

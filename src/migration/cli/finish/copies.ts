@@ -9,12 +9,15 @@ import type { MigrationHost } from "../hosts.ts";
 import type { NodeHost } from "./nodes.ts";
 
 export interface SavedMigration {
-  /** The copies on the hosts have this key. */
+  /** The field's name is part of the `move.json` files on the hosts, so it must not change. */
   readonly move: MigrationStatus;
   readonly entries: readonly JournalEntry[];
 }
 
-/** This entry of the journal says that all copies exist. A later copy would show a swarm that is falling apart. */
+/**
+ * The journal entry that says that all copies exist. They are never made again after that, because engines may have
+ * left the swarm by then.
+ */
 export const copiedKey = "copied";
 const suffix = "swarm.before-skep";
 

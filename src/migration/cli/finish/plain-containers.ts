@@ -33,10 +33,11 @@ export async function reconnectPlainContainers(
     const name = Names?.[0]?.slice(1) ?? Container;
     for (const { Id, Name } of networks.filter((each) => NetworkSettings?.Networks?.[each.Name])) {
       try {
-        // A list has no aliases.
+        // The container is inspected, because the list of containers omits network aliases.
         const joined = (await engine.get<Container>(`/containers/${Container}/json`)).NetworkSettings?.Networks ?? {};
         const { Aliases, IPAMConfig } = joined[Name] ?? {};
         const body = { Container, EndpointConfig: { Aliases, ...(IPAMConfig?.IPv4Address && { IPAMConfig }) } };
+        // The engine knows Skep's network as NAME.ID. An earlier run may have connected the container already.
         if (!joined[`${Name}.${Id}`]) await connectOnce(skep, Id, body);
         await engine.post(`/networks/${encodeURIComponent(Name)}/disconnect`, { body: { Container, Force: true } });
         say(`Container ${name} on ${node} is now in Skep's network ${Name}.`);

@@ -244,6 +244,7 @@ function* anonymousFindings(
 function* mountFindings(service: PlannedService, { choices }: PlanOptions): Generator<MigrationIssue> {
   const { name, spec, single, homes } = service;
   for (const mount of mountsOf(spec)) {
+    // Which ID, if any, a template in the mount uses, as in `data-{{.Node.ID}}`. All IDs are different in Skep.
     const id = idIn(mount, service);
     const what = `${isBind(mount) ? "directory" : "volume"} ${mount.Source} has a name that depends on the ${id} ID`;
     if (id === "task") yield differs(`${what}, so it starts empty, as after each restart`);
@@ -252,9 +253,11 @@ function* mountFindings(service: PlannedService, { choices }: PlanOptions): Gene
   }
   const written = writtenMounts(spec).filter((mount) => !isDockerSocket(mount));
   if (choices.twice?.includes(name)) {
+    // `--twice` lets a service run in both swarms at once. `single` is a reason against that which it cannot override.
     if (single) yield blocks(`a ${single} cannot run in both swarms at once: omit --twice`);
     else if (written.length > 0) yield differs("with --twice, Docker and Skep write its data at the same time");
   }
+  // `homes` has the node of each replica. A source with `{{.Task.Slot}}` gives each replica its own data.
   const lastSlot = homes.at(-1)?.slot ?? 0;
   const hasSlotData = written.some(({ Source = "" }) => sourceIn(Source, service, 1) !== sourceIn(Source, service, 2));
   if (hasSlotData && lastSlot > (spec.Mode.Replicated?.Replicas ?? 1))

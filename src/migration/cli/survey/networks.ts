@@ -38,7 +38,11 @@ function planNetwork(network: Network, spec: TaskNetworkSpec | undefined, cluste
   return { id, name: Name, request, fixedSubnets: Config.map(({ Subnet = "" }) => Subnet) };
 }
 
-/** Only tasks show what the user asked for. Without a task, a subnet counts as chosen if the pool has none like it. */
+/**
+ * Returns the subnets that the user chose, as opposed to those that Docker assigned. Docker shows the original request
+ * (`spec`) only in a task's network attachment. Without a task, a subnet counts as chosen unless it looks like one from
+ * the default address pool.
+ */
 function chosenConfigs(
   network: Network,
   spec: TaskNetworkSpec | undefined,

@@ -35,12 +35,16 @@ export function nextStepBack(view: GroupView): Step {
   );
 }
 
-/** Returns overlapping services. Skep serves until Docker's tasks run, but first closes the sockets that they need. */
+/**
+ * Restarts the overlapping services in Docker, while Skep still serves. Skep's `Ports` go from `open` to `rules`, in
+ * which firewall rules still send clients to Skep, but the sockets are free for Docker. `held` means closed.
+ */
 function restoreOverlapping(view: GroupView): Step | undefined {
   const { exclusive, overlapping } = partsOf(view);
   const open = view.services.filter(({ skep }) => skep?.Ports === "open");
   const parked = overlapping.filter(needsRestoring);
   const isServing = view.services.some(({ skep }) => skep && skep.Ports !== "held");
+  // They may need an exclusive service, such as their database, to become healthy, so that wait ends by itself.
   const limitMs = exclusive.length > 0 ? headStartMs : undefined;
   const needsSockets = isServing && parked.some(hasPorts);
   const needsBalancers = isServing && exclusive.length === 0 && overlapping.some(hasPorts);
@@ -66,7 +70,8 @@ function stopExclusive(view: GroupView): Step | undefined {
     return service.skep.Ports !== "held" || mustStop;
   });
   const stopping = exclusiveOrJobs.filter(({ skep }) => (skep?.Stopping ?? 0) > 0);
-  // Somebody has revived or scaled these services. Their tasks would start on any node.
+  // Somebody has scaled up or redeployed these services in Docker. Their tasks would start on any node, with or without
+  // their data, so they are parked again.
   const revived = exclusive.filter(({ docker, skep }) => {
     if (!docker) return false;
     return isParked(docker.Spec) ? replicasOf(docker.Spec) > 0 : skep?.Held === false;
@@ -113,6 +118,7 @@ function leaveSkep(view: GroupView): Step | undefined {
   );
 }
 
+/** Whether the service is still parked, or an interrupted command has put only some replicas back on their nodes. */
 function needsRestoring({ docker }: ServiceView): boolean {
   if (docker === undefined) return false;
   return isParked(docker.Spec) || isUnplaced(docker.Spec);

@@ -35,6 +35,8 @@ export const watchKey = "watch";
 
 export function nextStepForward(view: GroupView): Step {
   const { exclusive, overlapping } = partsOf(view);
+  // Skep has taken the ports, or started a service that must not overlap, so checks and preparation are over. In Skep,
+  // `Held` means that the tasks may not start, and `Ports: "held"` that the published ports are closed.
   const isSwitched = view.services.some(
     (service) =>
       service.skep && (service.skep.Ports !== "held" || (!service.skep.Held && !overlapping.includes(service))),
@@ -62,9 +64,9 @@ function refuseChanges({ services }: GroupView): Step | undefined {
 }
 
 /**
- * Refuses a slot that Docker has moved. Skep has the homes from the journal. A slot that has run elsewhere since has
- * its newest data there. A parked service counts, too, because a task that Docker had placed before the pause can start
- * after the last look.
+ * Fails if Docker runs a replica with data on another node than the journal recorded (its *home*). Skep would start it
+ * on the recorded node, with old data. A parked service is checked too, because a task that Docker placed just before
+ * the pause can start late.
  */
 function refuseRescheduled({ services }: GroupView): Step | undefined {
   for (const { record, tasks } of services) {
@@ -82,6 +84,7 @@ function refuseRescheduled({ services }: GroupView): Step | undefined {
 
 /** Everything that costs the users of the group nothing. */
 function prepare(view: GroupView): Step | undefined {
+  // A group with a fixed subnet cannot be prepared, because a host can have that subnet only once.
   if (view.stopsFirst) return undefined;
   const { exclusive, overlapping } = partsOf(view);
   const unprepared = view.services.filter(
@@ -90,6 +93,7 @@ function prepare(view: GroupView): Step | undefined {
   const step = importMissing(view) ?? forAny(unprepared, (some) => wait("prepare", some, "preparing % in Skep"));
   // A parked exclusive service is down, so nothing else is worth waiting for.
   if (step !== undefined || exclusive.some(isParkedInDocker)) return step;
+  // Overlapping services may need an exclusive one, such as their database, to become healthy, so this wait ends.
   const limitMs = exclusive.length > 0 ? headStartMs : undefined;
   const start = (key: string, wave: readonly ServiceView[]): Step | undefined =>
     firstOpen(
@@ -139,7 +143,8 @@ function takeOver(view: GroupView): Step | undefined {
     importMissing(view),
     forAny(waiting, (some) => switchAll(some, () => ({ Held: false, Ports: "rules" }))),
     view.hasContainers && { kind: "connect", side: "skep", key: "connect" },
-    // A node loses Docker's network with its last container. A newer engine then connects none that was created with it.
+    // Standalone containers leave Docker's network last. A node loses that network with its last container, and a newer
+    // engine then refuses to connect a container that was created with it.
     disconnect,
   );
 }

@@ -51,7 +51,9 @@ export async function withSkepHomes(
 
 /** The home of a slot's volume. */
 async function volumeHomeOf(skep: Client, service: ServiceRecord, slot: number): Promise<string | undefined> {
-  // A volume may have migrated although no task has run on its new node. Before the group has migrated, a home may be old.
+  // The volume's record comes before the tasks, because a volume can move without a task running on its new node. Only
+  // a volume that belongs to this slot alone counts. Without `skepSpec`, the group never arrived in Skep, so a record
+  // may be left over from an earlier attempt.
   const nameOf = (source: string, number: number): string => sourceIn(source, service, number);
   const own = writtenMounts(service.spec)
     .filter(isOnNode)

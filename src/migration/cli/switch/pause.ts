@@ -77,10 +77,14 @@ export const pausedText =
   "Docker will not restart or update any task while they are paused. " +
   "To allow that, pass --keep-active to 'skep move start' or 'skep move back'.";
 
-/** Returns when Docker has given up the tasks, because a waiting task would start on the next active node. */
+/**
+ * Scales migrated services to zero again (*parks* them) after somebody redeployed them in Docker. It waits until Docker
+ * has given up their tasks, because a pending task would start on the next active node.
+ */
 export async function parkAgain(revived: readonly ServiceRecord[], { hosts, io }: Migration): Promise<void> {
   const { engine } = hosts.first;
   await mapAtMost(revived, callsAtOnce, async ({ id, name, spec }) => {
+    // The second write makes the previous spec a parked one too, so that a rollback in Docker cannot revive it.
     for (const round of [1, 2] as const) await overwriteService(engine, id, parkedSpec(spec, round));
     io.stderr.write(`WARNING: ${shown(revivedText(name))}.\n`);
     const query = { filters: filtersParam({ service: [id] }) };

@@ -68,9 +68,13 @@ async function signal(migration: Migration, task: Task): Promise<void> {
   await engine.post(`${path}/kill`, { query: { signal: Config.StopSignal || "SIGTERM" } });
 }
 
-/** Writes the spec twice, so that it also replaces the target of a rollback. Neither write replaces a task. */
+/**
+ * Writes the final spec. The step runs twice, so that it also replaces the target of a rollback. Neither write replaces
+ * a task.
+ */
 async function tidy({ hosts }: Migration, { docker, record }: ServiceView): Promise<void> {
   if (docker === undefined) return;
+  // A temporary spec of the migration is replaced by the original. Any other spec is written again as it is.
   const isOurs = isParked(docker.Spec) || isReturning(docker.Spec);
   await updateService(hosts.first.engine, docker, isOurs ? tidySpec(record.spec, docker.Spec) : docker.Spec);
 }
@@ -82,6 +86,7 @@ async function removeSkepNetwork(migration: Migration, dockerId: string): Promis
   if (id !== undefined) await migration.skep.delete(`/networks/${segment(id)}`).catch(ignoreCliError);
 }
 
+/** Waits until no bridge of Skep on the node has one of the group's subnets, which Docker needs back. */
 async function untilBridgesAreGone(migration: Migration, { networkIds }: GroupRecord, nodeId: string): Promise<void> {
   const { hosts, io } = migration;
   const networks = await Promise.all(networkIds.map((id) => hosts.first.engine.get<Network>(`/networks/${id}`)));
@@ -126,5 +131,6 @@ async function setConnection(
 async function skepNetworkId({ hosts, skep }: Migration, dockerId: string): Promise<string | undefined> {
   const { Name } = await hosts.first.engine.get<Network>(`/networks/${segment(dockerId)}`);
   const network = await unlessNotFound(skep.get<Network>(`/networks/${segment(Name)}`, { query: { scope: "swarm" } }));
+  // If the lookup finds Docker's own network, Skep has none of that name.
   return network?.Id === dockerId ? undefined : network?.Id;
 }

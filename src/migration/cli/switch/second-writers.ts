@@ -8,7 +8,7 @@ import { hasEnded, hasExclusiveData, writtenMounts } from "../survey/services.ts
 import { sourcesOf } from "../survey/volumes.ts";
 
 export interface SecondWriters {
-  /** Migrated services whose parked spec was replaced. */
+  /** Migrated services that were scaled to zero in Docker (*parked*), and that somebody has redeployed there. */
   readonly revived: readonly ServiceRecord[];
   /** Services that the migration must not change, each with the service in Skep whose data it would write. */
   readonly others: readonly { readonly name: string; readonly owner: string }[];
@@ -31,6 +31,7 @@ export function secondWriters(
     others: unparked.flatMap((service) => {
       const { ID: id, Spec: spec } = service;
       const record = records.get(id);
+      // A migrated service is covered by `revived`. A job cannot be parked, so it counts here if it would run again.
       if (record && !(record.job && runsAgain(service, docker.tasks))) return [];
       const name = spec.Name ?? "";
       const owner = keysOf({ id, name, spec, homes: [], ports: [] })

@@ -7,7 +7,9 @@ import { isParked, type MigrationService, type MigrationSwitch } from "../../doc
 import type { ServiceRecord } from "../journal.ts";
 
 export interface GroupView {
+  /** The group has a fixed subnet, so all its services must stop in one swarm before they start in the other. */
   readonly stopsFirst: boolean;
+  /** Standalone containers are attached to the group's networks. */
   readonly hasContainers: boolean;
   /** A node of Docker took new tasks before the services were read. It is known only for a group with data. */
   readonly hasActiveNode: boolean;
@@ -31,11 +33,16 @@ export type Step = Action | Wait | { readonly kind: "fail"; readonly why: string
 
 export type Action = { readonly key?: string } & (
   | {
+      /**
+       * `import` and `remove` create and delete the services in Skep. In Docker, `park` scales them to zero, `restore`
+       * starts them again, and `tidy` replaces the migration's temporary specs with the original ones.
+       */
       readonly kind: "import" | "remove" | "park" | "restore" | "tidy";
       readonly services: readonly ServiceView[];
     }
   /** Pauses Docker's nodes. */
   | { readonly kind: "pause" }
+  /** Starts or stops services in Skep, and opens or closes their ports. */
   | { readonly kind: "switch"; readonly changes: MigrationSwitch["Services"] }
   /** Sends the stop signal to Docker's containers now. Docker itself would wait 2 s first. */
   | { readonly kind: "signal"; readonly tasks: readonly Task[] }
@@ -67,6 +74,7 @@ export const spreadMs = 2000;
 /** Docker's default. A service that asks for more gets only Docker's own stop signal: a second one may cut it short. */
 const stopGraceNs = 10e9;
 
+/** A `%` in `text` is replaced by the names of the services. */
 export function wait(key: string, services: readonly ServiceView[], text: string, endsAfterMs?: number): Wait {
   const names = listSome(
     services.map(({ record }) => record.name),
@@ -95,7 +103,10 @@ export function switchAll(services: readonly ServiceView[], change: (service: Se
   return { kind: "switch", changes };
 }
 
-/** Sorts a group's services by kind. Any update runs a job again, so Docker's jobs are never parked. */
+/**
+ * Sorts a group's services by kind. An *exclusive* service must never run in both swarms, and an *overlapping* one may.
+ * Any update runs a job again, so Docker's jobs are never parked.
+ */
 export function partsOf({ services, stopsFirst }: GroupView) {
   const lasting = services.filter(({ record }) => record.job === undefined);
   const isExclusive = ({ record }: ServiceView): boolean => stopsFirst || record.single !== undefined;

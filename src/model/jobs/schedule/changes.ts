@@ -47,13 +47,18 @@ export function handledUntil(job: ScheduledJob, { settings, nowMs }: RunInputs, 
   return { ...job, schedule: { ...job.schedule, handledUntil: wallTime(atMs), nextRunAt } };
 }
 
-/** A due time that has had its run gets no second run, unless the clock was set back to more than this before it. */
+/**
+ * A due time normally runs only once, even if the clock is set back. But if it is more than this far in the future
+ * afterwards, its run happened too early on a wrong clock, and it is due again.
+ */
 const earlyMinMs = 3 * 3_600_000;
 
 /** Continues from the present time after the clock was set back. Times that are still to come were not missed. */
 export function restartSchedule(job: ScheduledJob, inputs: RunInputs): ScheduledJob {
   const { settings, nowMs } = inputs;
   const runs = job.schedule.runs.flatMap((run) => {
+    // An entry with a `number` is a run that started. The others stand for due times that were queued, missed or
+    // skipped, from `dueAt` to `lastDueAt`, and lose the part that lies in the future again.
     if (run.number !== undefined && millis(run.dueAt) > nowMs + earlyMinMs) return { ...run, wasEarly: true };
     if (run.number !== undefined || millis(run.lastDueAt ?? run.dueAt) <= nowMs) return run;
     const firstMs = millis(run.dueAt);
@@ -79,7 +84,10 @@ function withEmptySchedule(service: Service, tasks: Iterable<Task>): ScheduledJo
   return { ...service, schedule: { ...JobSchedule.fromPartial({}), runs: [...tasks].some(isAtWork) ? [run] : [] } };
 }
 
-/** Records runs as missed. A change may come between a due time and its run, for example right after an election. */
+/**
+ * Records as missed the due times that have passed without being handled. A user's change can arrive in that gap, for
+ * example right after an election.
+ */
 function missOpenRuns(job: ScheduledJob, message: string, inputs: RunInputs): ScheduledJob {
   const { nextRunAt, pattern: text, timeZone } = job.schedule;
   const pattern = parsePattern(text);

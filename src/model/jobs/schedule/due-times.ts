@@ -20,6 +20,7 @@ export function dueAfter(timetable: Timetable, afterMs: number): number {
   // A search that starts at a change must still see the times that the change skips.
   const localFromMs = fromMs + (pattern.hasFixedHours ? Math.min(offset, offsetMs(timeZone, fromMs)) : offset);
   const dueMs = Math.max(fromMs + 1000, pattern.matchAfter(localFromMs) - offset);
+  // The clocks change before that match, so it was computed with the wrong offset. Search again from the change.
   if (offsetMs(timeZone, dueMs) !== offset) {
     const beforeChangeMs = lastWhere(fromMs + 1000, dueMs, (atMs) => offsetMs(timeZone, atMs) === offset);
     return dueAfter(timetable, beforeChangeMs);

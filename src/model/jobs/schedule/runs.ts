@@ -79,7 +79,10 @@ export function endRun(job: ScheduledJob, result: RunResult, inputs: RunInputs):
   return withResult(job, run, staysLost ? { state: "lost", message: run.message } : result, inputs);
 }
 
-/** Whether nobody knows how a task of the run is doing. A lost run stays the present run until the next run starts. */
+/**
+ * Whether the run is *lost*: a task's node no longer reports, so its outcome is unknown. Until the next run starts, it
+ * keeps the state "running", and only its message marks it.
+ */
 export function isLostRun({ state, message }: JobRun): boolean {
   return state === "lost" || (state === "running" && message !== "");
 }
@@ -144,6 +147,7 @@ export function omitRuns(job: ScheduledJob, omission: Omission, inputs: RunInput
   const others = job.schedule.runs.filter((run) => run.state !== "queued" || millis(run.dueAt) !== firstMs);
   const last = others.at(-1);
   const isSameCause = last?.state === state && last.message === message;
+  // The last entry is extended only if no run was started for a due time between the two.
   const isSameRow = isSameCause && millis(last.dueAt) < firstMs && firstStartedFrom(job, millis(last.dueAt)) > firstMs;
   const fromMs = isSameRow ? millis(last.dueAt) : firstMs;
   const lastDue = lastMs > fromMs && { lastDueAt: wallTime(lastMs) };
@@ -172,7 +176,10 @@ function withAction(job: ScheduledJob, reason: string, message: string, { nowMs 
   return { ...noted, notes: [...noted.notes, ...lasting] };
 }
 
-/** Runs and omissions are bounded apart, so that skipped runs never push the logs of a run out. */
+/**
+ * Trims the history. Ended runs and omissions are limited separately, so that skipped due times never displace a real
+ * run and its logs.
+ */
 function withRuns(job: ScheduledJob, all: readonly JobRun[], { settings: { history } }: RunInputs): ScheduledJob {
   const newest = (isOfKind: (run: JobRun) => boolean) => all.filter(isOfKind).slice(-history);
   const kept = new Set([
