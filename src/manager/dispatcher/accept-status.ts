@@ -20,6 +20,7 @@ export function acceptStatus(
 ): StatusDecision {
   if (task === undefined) return { kind: "dropped", why: "unknown" };
   if (task.nodeId !== nodeId) return { kind: "dropped", why: "foreign" };
+  // A task's state only moves forward, so a report of an earlier state is out of date.
   if (!mayTransition("agent", stateOf(task), reported.state)) return { kind: "dropped", why: "stale" };
   // A node that could not store the completion finds the container gone, and calls that a failure.
   if (stateOf(task) === TaskState.COMPLETE && reported.state === TaskState.FAILED)
@@ -41,6 +42,7 @@ export function acceptStatus(
   return { kind: "accepted", status: isOnlyNews ? { ...status, appliedAt: task.status?.appliedAt } : status };
 }
 
+/** The status without the details that change while a task stays in one state, such as its closed ports. */
 function withoutNews(status: TaskStatus): TaskStatus {
   return {
     ...status,

@@ -18,8 +18,9 @@ import {
 } from "../../model/index.ts";
 import { revisionId, specOf, type View } from "../../store/index.ts";
 
-/** Any service may come to any node, so all services count. Pure. */
+/** Which of a node's images (`keys`) it must keep. Any service may come to any node, so all services count. Pure. */
 export function neededImages(view: View, { number, keys }: ImageQuestion): NeededImages {
+  // A question that is too long gets the safe answer: keep them all.
   if (keys.length > askedImageKeysMax) return { number, keys };
   const images = new Set<string>();
   for (const service of view.table("service").all()) {
@@ -59,8 +60,8 @@ export async function findTaggedOnNodes(
 }
 
 /**
- * Asks the nodes of the service's containers what the image's tag names. If it has moved on one, the other nodes that
- * the next task may get are asked too.
+ * Asks the nodes of the service's containers which image the tag names there. If the tag has moved to another image on
+ * one, as after a pull or a build, the other nodes that the next task may get are asked too.
  */
 export async function findTagOnNodes(
   view: View,
@@ -76,6 +77,7 @@ export async function findTagOnNodes(
   const isCurrent = ({ serviceId, revision }: Task): boolean =>
     view.table("revision").get(revisionId(serviceId, revision))?.spec?.task?.forceUpdate === spec?.task?.forceUpdate;
   const tasks = newestContainersOf([...view.table("task").by("service", service?.id ?? "-")]).filter(isCurrent);
+  // A pinned image has a digest, as in `web:1@sha256:…`.
   const isPinned = image.includes("@");
   const isCreatedFromTag = !isPinned && spec?.task?.container?.image === image;
   const ask = async (node: Node): Promise<NodeTag> => {

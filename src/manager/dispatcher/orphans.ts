@@ -35,6 +35,7 @@ export function orphanBatch(tx: Transaction, nodeId: string, now: WallTime, ages
   return taskIds.length;
 }
 
+/** A stranded task is one on a Down node that is still meant to run, because nothing has replaced it. */
 function mayBeOrphaned(task: Task): boolean {
   return isOnNode(task) && roleOf(task) !== "stranded";
 }

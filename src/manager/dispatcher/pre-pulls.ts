@@ -25,6 +25,7 @@ export function prePullsFor(view: View, nodeId: string): readonly PrePull[] {
   // A stop-first update waits for these pulls before it stops the old task.
   const awaited: PrePull[] = [];
   for (const task of view.table("task").by("node", nodeId)) {
+    // A replacement that waits for this task's place on the node.
     const successor = successorToPullFor(view, task);
     if (successor) {
       const pull = prePullOf(view, task.serviceId, taskSpecOf(view, successor));
@@ -35,6 +36,7 @@ export function prePullsFor(view: View, nodeId: string): readonly PrePull[] {
     if (service === undefined || revisionToPull(service) === undefined || !isWanted(task)) continue;
     const spec = specOf(view, service);
     const own = taskSpecOf(view, task);
+    // One pull for each service is enough, and a task whose container is only restarted needs none.
     if (pulls.has(service.id) || !needsPrePull(node, own, spec) || sharesContainer(service, own, spec)) continue;
     pulls.set(service.id, prePullOf(view, service.id, spec));
   }

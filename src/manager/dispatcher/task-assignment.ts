@@ -59,10 +59,12 @@ const desiredStatesMax = 1_024;
  * deploy may send other files to its synced directories.
  */
 export function assignmentVersion(view: View, task: Task): number {
+  // Both numbers only grow, so they are packed into one: the newest deploy of files, then the desired state.
   const order = filesOf(view, task).reduce((most, each) => Math.max(most, each.order), 0);
   return desiredStateOnNode(task) + desiredStatesMax * order;
 }
 
+/** The project files that the node must put into the task's synced directories. A task that is to stop gets none. */
 function filesOf(view: View, task: Task): readonly DeployedFiles[] {
   const isTold = isWanted(task) && view.table("node").get(task.nodeId) !== undefined;
   return isTold ? claimedFilesOf(view, taskSpecOf(view, task)) : [];
@@ -74,6 +76,8 @@ function filesOf(view: View, task: Task): readonly DeployedFiles[] {
  */
 export function taskAssignment(view: View, task: Task): TaskAssignment {
   const spec = taskSpecOf(view, task);
+  // Set if a deployer (a credential that is limited to certain stacks) made the service. The node then checks the
+  // task's mounts against that deployer's grants.
   const mark = serviceConfinement(view, task.serviceId);
   const stacks = mark && withPreviews(view, mark).stacks;
   const isOfDeployer = stacks !== undefined;
@@ -83,6 +87,7 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
   const resolved = withHostname(withOpenConsents(view, task, withResolvedMounts(view, task, spec)), hostname);
   const taskSpec = isOfDeployer ? withTaggedImage(resolved) : resolved;
   const confinement = isOfDeployer ? confinementOf(view, task.serviceId, spec) : undefined;
+  // Set for a one-off run of a service that is not running. "Unnamed", here and below, means anonymous volumes.
   const keepsUnnamedFor = idleServiceOfRun(view, task)?.name;
   return {
     id: task.id,
@@ -140,13 +145,17 @@ function withHostname(spec: TaskSpec | undefined, hostname: string | undefined):
   return hostname && spec?.container ? { ...spec, container: { ...spec.container, hostname } } : spec;
 }
 
+/** Whether the stop options of a user's request apply to the task. A later change of the service cancels them. */
 function hasStopOverride(view: View, task: Task): boolean {
   if (task.stopOverride === undefined || isWanted(task)) return false;
   const service = view.table("service").get(task.serviceId);
   return service === undefined || service.specVersion === task.stopOverride.specVersion;
 }
 
-/** To a node, retained volumes are ordinary mounts. */
+/**
+ * The task's spec with all its mounts. A retained volume is an anonymous one that Skep reuses for the next task. To a
+ * node it is an ordinary mount, which gets an explicit name if the node's agent is too old to handle it.
+ */
 function withResolvedMounts(view: View, task: Task, spec: ServiceSpec): TaskSpec | undefined {
   const isUnknown = ({ source }: Mount): boolean =>
     !namesVolumesOf(view, task, spec) ||

@@ -34,12 +34,15 @@ import {
 /** Undefined: the task has no mounts, or will not start. */
 export function taskData(view: View, task: Task, spec: ServiceSpec): TaskData | undefined {
   if (allMountsOf(spec).length === 0 || !isWanted(task)) return undefined;
+  // The volumes and directories that only this slot of the service writes, so that no other node has their data.
   const onlyCopies = dataOf(view, task).flatMap(({ id, isOwn, isOnlyCopy }) => (isOwn && isOnlyCopy ? [id] : []));
   return {
     startsFirst: startsFirst(view, task),
     onlyCopies,
     ...(spec.task?.isOneOff && dataWriters.of(spec) !== "many" && { writesAlone: true }),
     rivalFolders: conflictingDirectoriesOf(view, spec),
+    // The retained volumes (anonymous ones that Skep reuses) that the node must examine before the start: those that
+    // take over other data, that cover files of the image, or that were released by the removal of their service.
     takeovers: Object.fromEntries(
       [
         ...keptVolumesOf(view, ownerSpecOf(view, task, spec)).filter(
@@ -60,7 +63,10 @@ function ownerSpecOf(view: View, task: Task, spec: ServiceSpec): ServiceSpec {
   return owner ? specOf(view, owner) : spec;
 }
 
-/** The first task with the service's image settles a release: its own, a run, or a step that shares the image. */
+/**
+ * The retained volumes that were released when their service was removed, and which start again with the image's files
+ * if it has any. The first task with the service's image settles that: its own, a run, or a step that shares the image.
+ */
 function releasedTo(view: View, task: Task, spec: ServiceSpec): readonly KeptVolume[] {
   if (preStartOwnerOf(spec) !== undefined && !retainsImageFiles(spec.annotations?.labels)) return [];
   const ownerSpec = ownerSpecOf(view, task, spec);
@@ -71,7 +77,10 @@ function releasedTo(view: View, task: Task, spec: ServiceSpec): readonly KeptVol
     .map((row) => (isNamed(row.id) ? { ...row, keptAt: { ...row.keptAt, releasedAt: undefined } } : row));
 }
 
-/** The data that the engine must not create. */
+/**
+ * The volumes and directories that must already exist, because the engine would create them empty. A volume's value is
+ * its mark, which tells it from a later volume with the same name.
+ */
 function requiredData(view: View, task: Task): TaskData["required"] {
   const homed = boundVolumesOf(view, task).filter((row) => row.home === task.nodeId && !mayStartEmpty(row));
   return Object.fromEntries([
@@ -80,7 +89,10 @@ function requiredData(view: View, task: Task): TaskData["required"] {
   ]);
 }
 
-/** The order that the orchestrator follows now. A canary and the old task of its slot run side by side. */
+/**
+ * Whether the task starts before the old task of its slot stops, by the order that the orchestrator follows now. A
+ * canary and the old task run side by side, but two writers of single-writer data never do.
+ */
 function startsFirst(view: View, { serviceId, slot }: Task): boolean {
   const service = view.table("service").get(serviceId);
   if (service === undefined) return false;

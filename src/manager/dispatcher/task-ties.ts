@@ -47,13 +47,15 @@ export function taskTies(view: View, task: Task, spec: ServiceSpec): Pick<TaskAs
 /**
  * The sidecars that must run before a new task gets traffic: those that already work beside another of its service's
  * tasks. So a sidecar that fails everywhere blocks no update of its owner. A single replica waits only while its old
- * task still serves, because its clients have no other.
+ * task still serves, because its clients have no other. A global service (slot 0) has a sidecar only on the nodes that
+ * meet the sidecar's constraints.
  */
 function awaitedSidecars(view: View, task: Task, spec: ServiceSpec): readonly string[] {
   const sidecars = sidecarsOf(view, spec);
   const service = view.table("service").get(task.serviceId);
   const node = view.table("node").get(task.nodeId);
   if (sidecars.length === 0 || !service || !node) return [];
+  // A task that is held at READY starts only after the old one has stopped, so the two never run side by side.
   const overlaps = roleOf(task) === "canary" || task.desiredState !== TaskState.READY;
   const hasOldTask = () => overlaps && servingTaskBeside(view, task) !== undefined;
   if (hasOneSlot(specOf(view, service)) && !hasOldTask()) return [];

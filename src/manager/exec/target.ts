@@ -67,11 +67,13 @@ function keepsWrites(view: View, task: Task): boolean {
   const tasks = [...view.table("task").by("service", task.serviceId)].filter(isSameReplica);
   if (!service || !tasks.every((each) => isTerminal(stateOf(each)))) return false;
   const spec = specOf(view, service);
+  // A volume's home is the node that has its data. A write elsewhere, or during a move, would be lost.
   const isAtHome = writtenDataOf(spec, service.id).every(({ id }) => {
     const row = view.table("volume").get(id);
     if (row?.move) return false;
     return !row?.home || row.home === task.nodeId;
   });
+  // A Compose project reuses a container across tasks. The holder is the task whose container the next one would get.
   const holder = containerHolder(tasks.sort((a, b) => createdAtMs(a) - createdAtMs(b)));
   if (!isAtHome || holder !== task) return false;
   return keepsContainers(spec) && sharesContainer(service, taskSpecOf(view, task), spec);

@@ -20,7 +20,10 @@ export interface Managers {
   readonly voters: readonly string[];
 }
 
-/** The row after a manager's answer about it. */
+/**
+ * The row after a manager has said whether it has the image. `holders` are the managers that do. An image is ready for
+ * good once a majority of the voters has held it.
+ */
 export function withHoldings(image: Image, nodeId: string, answer: ImageHoldings, { all, voters }: Managers): Image {
   const holders = all
     .filter((id) => (id === nodeId ? answer.imageIds.includes(image.id) : image.holders.includes(id)))
@@ -50,10 +53,11 @@ export function surplusFilesOf(images: readonly Image[], needed: ReadonlySet<str
   return surplus;
 }
 
-/** Undefined: the image has been unused for long enough. */
+/** The row with `unusedSince` set or cleared. Undefined: the image has been unused for long enough to be deleted. */
 export function withUse(image: Image, isUsed: boolean, nowMs: number, isSurplus = false): Image | undefined {
   const { unusedSince } = image;
   if (isUsed) return unusedSince ? { ...image, unusedSince: undefined } : image;
+  // A time far in the future comes from a wrong clock, and would keep the image for too long.
   if (unusedSince === undefined || millis(unusedSince) > nowMs + unusedMs)
     return { ...image, unusedSince: wallTime(nowMs) };
   return nowMs - millis(unusedSince) < (isSurplus ? surplusMs : unusedMs) ? image : undefined;

@@ -54,10 +54,12 @@ export function activityOfService(view: View, service: Service, nowMs: number): 
 function activityOfTask(view: View, task: Task, nowMs: number): TaskActivity | undefined {
   const { stage, reason, sinceMs } = waitCauseOf(view, task);
   const { nodeId, status } = task;
+  // Whether the reason is the node's own status message for the task, such as "preparing".
   const isOwnWord = stage === "node" && reason === status?.message;
   const progress = isOwnWord ? pullProgressIn(reason) : undefined;
   if (progress !== undefined) return pulling(nodeId, progress);
   const ageMs = Math.abs(nowMs - sinceMs);
+  // `stage` is what the task waits for. `restart` is its restart delay, and `predecessor` the task that it replaces.
   if (ageMs < briefMs || stage === "restart") return undefined;
   const old = predecessorOf(view, task)?.task;
   const pullingNode = pullingNodeFor(view, task);
@@ -69,6 +71,7 @@ function activityOfTask(view: View, task: Task, nowMs: number): TaskActivity | u
   if (isOwnWord && reason === "preparing")
     return ageMs < silentPullMs ? undefined : { step: "preparing", text: (where) => `preparing ${where}`, nodeId };
   const waitedMs = Math.min(ageMs, Math.abs(nowMs - lastHandoverMs(old ? [old] : [])));
+  // A task that waits for its predecessor, or is prepared and held at READY, is only waiting for its turn.
   if (waitedMs < briefWaitMs || stage === "predecessor" || stateOf(task) === TaskState.READY) return undefined;
   return { step: "waiting", text: () => `not started: ${reason}` };
 }

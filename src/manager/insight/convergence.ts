@@ -51,7 +51,8 @@ export function convergenceOf(view: View, service: Service, nowMs: number): Conv
   const { UpdateStatus: update }: Partial<ServiceJson> = encodeService(service)[1];
   const { desired, completed } = countTasks(view, service);
   let changedAtMs = millis(service.updateStatus?.startedAt ?? service.meta?.updatedAt);
-  // The reaper may have deleted the first try of a crash loop. While the backoff doubles, it dates the loop's start.
+  // The first tries of a crash loop may have been deleted from the task history. The backoff doubles with each try, so
+  // until it reaches its maximum, the oldest remaining task of a slot tells when the loop began.
   const delayMs = Math.max(1, effectiveRestartPolicy(spec.task?.restart).delayMs);
   for (const oldest of new Map(own.map((task) => [task.slot || task.nodeId, task])).values()) {
     const ms = oldest.restart?.backoffMs ?? 0;
@@ -71,6 +72,7 @@ export function convergenceOf(view: View, service: Service, nowMs: number): Conv
     nowMs,
   );
   if (isStopped(service)) return asStopped(evaluated);
+  // A scheduled job has nothing to wait for, unless it is staged: prepared by a migration, but not started yet.
   if (service.schedule && !isStaged(service)) return { ...evaluated, State: "converged", Reason: "scheduled" };
   return evaluated;
 }
@@ -104,6 +106,7 @@ function asStopped({ ID, Mode, Running, IdleMs, Outcome }: Convergence): Converg
 function taskFacts(view: View, task: Task, nowMs: number): TaskFacts {
   const state = stateOf(task);
   const wait = isComingUp(task) ? waitCauseOf(view, task) : undefined;
+  // A job's only attempt that was stopped, or whose node was given up, counts as failed.
   const isCutShort = task.jobIteration !== undefined && wasCutShort(task, taskSpecOf(view, task));
   return {
     slot: task.slot > 0 ? shownSlot(task) : task.nodeId,

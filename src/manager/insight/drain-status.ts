@@ -70,6 +70,7 @@ export function drainStatus(
 
 const blocked = (Message: string): DrainStep => ({ State: "blocked", Message });
 const waiting = (Message: string): DrainStep => ({ State: "waiting", Message });
+/** Something that remains on the node or stays down, but does not keep the host from being switched off. */
 const stays = (Message: string): DrainStep => ({ State: "stays", Message });
 
 function quorumSteps({ view, node, managers }: DrainFacts): readonly DrainStep[] {
@@ -91,6 +92,7 @@ function volumeSteps(facts: DrainFacts): readonly DrainStep[] {
   const { view, node } = facts;
   return [...view.table("volume").all()].flatMap((volume) => {
     const { id, home, move, arrival } = volume;
+    // A volume's home is the node that has its data. `arrival` is set after a move, while that can still be undone.
     if (move && [home, move.to].includes(node.id)) return moveStep(facts, volume, move);
     if (home === node.id) return homeStep(facts, volume);
     return arrival?.from === node.id
@@ -102,6 +104,7 @@ function volumeSteps(facts: DrainFacts): readonly DrainStep[] {
 function moveStep({ view, moves }: DrainFacts, { id, home }: Volume, move: NonNullable<Volume["move"]>): DrainStep {
   const data = dataName(id);
   const to = hostname(view, move.to);
+  // A backup or restore stops the volume's writers with a move to the node where it already is.
   if (move.to === home) return waiting(`waiting for a backup or restore of the ${data}`);
   const last = move.undoes ? `moving the ${data} back to ${to}` : `copying the last changes of the ${data} to ${to}`;
   const { doneBytes: DoneBytes = 0, totalBytes: TotalBytes = 0 } = moves.progressOf(move.id) ?? {};
@@ -124,6 +127,8 @@ function homeStep({ view, node }: DrainFacts, volume: Volume): DrainStep {
     const what = failure.to === "" ? `cannot leave ${name}` : `did not move to ${hostname(view, failure.to)}`;
     return blocked(`the ${data} ${what}: ${failure.message}`);
   }
+  // The volume will not move. That blocks the drain if a replica needs it, unless its service has chosen the data
+  // policy `prefer`, and so may start elsewhere without it.
   const user = groupToMove(view, volume).users.find(
     ({ slot, ids, spec }) => slot > 0 && ids.has(volume.id) && !hasChosenPrefer(spec, view.cluster),
   );
@@ -166,6 +171,7 @@ function slotStep(facts: DrainFacts, service: Service, first: Task, tasks: reado
   const name = slotName(view, service.name, first);
   const isHere = !isDown(node) && tasks.some((task) => task.nodeId === node.id && isOnNode(task));
   const stopping = isHere ? waiting(`stopping ${name}`) : undefined;
+  // The tasks of global services (slot 0) and of jobs only have to stop.
   if (first.slot === 0 || isJob(spec)) return stopping;
   if (volumesToMove(view, spec, first).length > 0) return undefined;
 
@@ -191,6 +197,7 @@ function startStep({ view, node, nowMs }: DrainFacts, service: Service, task: Ta
   const endsByItself = queriedVolume !== undefined || fitsElsewhere;
   if (task.nodeId === "" && reason && !endsByItself) {
     const serves = (other: Task): boolean => other.nodeId !== node.id && isWanted(other) && isRunning(other);
+    // A replica without local data can be done without while another one runs elsewhere.
     const isSpare =
       !hasLocalMounts(specOf(view, service)) && [...view.table("task").by("service", service.id)].some(serves);
     return isSpare

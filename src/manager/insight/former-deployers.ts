@@ -11,12 +11,13 @@ import { recordsAfter } from "../control/index.ts";
 import type { ProblemReport, SwarmFacts } from "./problems/kind.ts";
 import type { ServiceFacts } from "./problems/service-facts.ts";
 
-/** Reading the trail is slow, and a revision keeps its author. */
-const convergences = new WeakMap<Revision, boolean>();
+/** Whether a deployer wrote each revision. It is cached: reading the trail is slow, and a revision keeps its author. */
+const isByDeployerCache = new WeakMap<Revision, boolean>();
 const creationsByScan = new WeakMap<SwarmFacts, readonly AuditRecord[]>();
 
 export function uncheckedMountFindings({ service, spec }: ServiceFacts, swarm: SwarmFacts): readonly ProblemReport[] {
   const revisions = [...swarm.view.table("revision").by("service", service.id)];
+  // A deployer is a credential with limited grants. A service with a `confinement` has them, so its mounts are checked.
   const own = service.confinement ? [] : revisions.filter((each) => isByDeployer(each, swarm));
   if (own.length === 0 || serviceConfinement(swarm.view, service.id)) return [];
   const present = sourcesOf(spec);
@@ -36,7 +37,7 @@ function isByDeployer(revision: Revision, swarm: SwarmFacts): boolean {
   if (!author || author === "local") return false;
   const isCreation = ({ action, object, result }: AuditRecord): boolean =>
     action === "create" && object === "credential" && result === "ok";
-  return convergences.getOrInsertComputed(revision, () => {
+  return isByDeployerCache.getOrInsertComputed(revision, () => {
     const newestFirst = creationsByScan.getOrInsertComputed(swarm, () =>
       [...recordsAfter(swarm.view, 0)].filter(isCreation),
     );

@@ -65,6 +65,7 @@ export function startProgressOf(view: View, service: Service, nowMs: number): St
   const { task, closed, evidence, timeoutMs } = start;
   const ageMs = Math.abs(nowMs - statusAtMs(task));
   const LeftMs = Math.max(0, Math.round(timeoutMs - ageMs));
+  // The notice is for a routed port that may still open: nothing shows that it is wrong (`evidence`), and time is left.
   if (closed === undefined || evidence !== undefined || ageMs < noticeAfterMs || LeftMs === 0) return { LeftMs };
   const hasWayBack = service.updateStatus?.state === UpdateState.UPDATING && canRollBack(view, service);
   const sentences = [

@@ -49,6 +49,7 @@ interface PlacementOptions {
 
 export function place(view: View, tasks: readonly TaskToPlace[], where: PlacementOptions): readonly PlannedPlacement[] {
   for (const taskId of where.leaving) where.nodes.vacate(taskId);
+  // Only the tasks of a global service already have a node.
   const free = tasks.filter(({ node }) => node === undefined);
   const [first] = tasks;
   const request = first && placementRequest(view, first.serviceId, first.spec, first.networkIds, where.nodes.census);

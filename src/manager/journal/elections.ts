@@ -11,7 +11,10 @@ import type { Write } from "./problems.ts";
 const leaderlessMinMs = 30_000;
 const markId = "leader";
 
-/** Writes nothing the second time, as when the leader's loops restart. */
+/**
+ * Writes nothing the second time, as when the leader's loops restart. The row `mark` has the last recorded election:
+ * the winner's node ID as its `state`, and the Raft term as its `version`.
+ */
 export function electionWrite(nodeId: string, term: number, election: Election): Write {
   const { atMs, wasDown } = election;
   return function* (tx, nowMs) {
@@ -38,7 +41,10 @@ export function electionWrite(nodeId: string, term: number, election: Election):
   };
 }
 
-/** The file is renewed only every few seconds. A later event proves that the gap began after that event. */
+/**
+ * The time without a leader. After a restart it comes from a file that is renewed only every few seconds, so it may be
+ * too long. The journal's last write proves that the swarm still had a leader then.
+ */
 function gapBefore(view: View, { atMs, gapMs, wasDown }: Election): number | undefined {
   const writtenMs = millis(view.table("journalMark").get(journalHeadId)?.meta?.updatedAt);
   return gapMs !== undefined && wasDown && writtenMs < atMs ? Math.min(gapMs, atMs - writtenMs) : gapMs;

@@ -26,6 +26,8 @@ export function targetsOf(view: View, { selector, read }: LogSubject): Targets {
   const nodes = new Map<string, string>();
   for (const { id, nodeId } of tasks) if (nodeId !== "") nodes.getOrInsert(nodeId, id);
   const isGone = tasks.length === 0 && !view.table("service").get(selector.id);
+  // Nodes retain the logs of deleted tasks, so any node may have lines. Namesakes are earlier services with the same
+  // name.
   if (readsPast({ selector, read }) && !(isGone && read.follow)) {
     const fromMs = Math.max(Number(read.since) * 1000, selector.createdMs ?? 0);
     const ids = [selector.id, ...(selector.namesakeIds ?? [])];
@@ -46,6 +48,7 @@ export function mayPublish(view: View, { selector, read }: LogSubject, nodeId: s
     const message = `task ${taskId} is not assigned to node ${nodeId}: the node may not publish its logs`;
     throw new SwarmError("PermissionDenied", message);
   }
+  // The task's row may be deleted, so only the form of its ID can be checked.
   if (readsPast({ selector, read })) return /^[\w-]{1,64}$/.test(taskId);
   // A client that looks up a task which is deleted, or about to be, would find nothing.
   return task !== undefined && task.desiredState !== TaskState.REMOVE;
@@ -62,6 +65,7 @@ export function isSelected(task: Task, { kind, id, namesakeIds = [] }: LogSelect
 export function mayLackLines(view: View, { selector, read }: LogSubject, node: Node, beganMs: number): boolean {
   const slots = Map.groupBy(matching(view, selector), ({ slot, nodeId }) => slot || nodeId);
   const firsts = [...slots.values()].map((tasks) => Math.min(...tasks.map(({ meta }) => millis(meta?.createdAt))));
+  // Lines can be missing only up to here: afterwards the node retained them, or each slot still has its tasks.
   const untilMs = Math.min(beganMs, slots.size > 0 ? Math.max(...firsts) : beganMs);
   const existedMs = Math.max(selector.createdMs ?? Infinity, millis(node.meta?.createdAt)) + firstSessionMs;
   return Math.max(Number(read.since) * 1000, existedMs) < untilMs;

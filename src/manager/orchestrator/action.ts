@@ -37,9 +37,13 @@ export type Action =
   | { readonly kind: "create"; readonly task: Task }
   /** Moves the desired state forward; users see `reason` with the task. */
   | { readonly kind: "desire"; readonly taskId: string; readonly desired: TaskState; readonly reason?: string }
-  /** Ends a candidate without a node, because the node of its old task cannot get its image. */
+  /**
+   * Ends a replacement task that has no node yet, because the node of the task that it replaces cannot get its image.
+   */
   | { readonly kind: "reject"; readonly taskId: string; readonly err: string; readonly now: WallTime }
+  /** Stores the task's restart history and backoff. */
   | { readonly kind: "record"; readonly taskId: string; readonly restart: RestartRecord }
+  /** Stores that the task's node is Down, and how its replacement stands. */
   | { readonly kind: "outage"; readonly taskId: string; readonly outage: TaskOutage }
   | { readonly kind: "delete"; readonly taskId: string }
   /** Counts a task of the update that ended too early. The first `cause` is kept. */
@@ -50,9 +54,9 @@ export type Action =
   | { readonly kind: "promote"; readonly serviceId: string; readonly why: string; readonly nowMs: number }
   /** Makes a canary an ordinary task of its slot. */
   | { readonly kind: "promoteTask"; readonly taskId: string; readonly of: string }
-  /** Names the candidate in the rebalancer's request. */
+  /** Stores, in the rebalancer's request for a move, which new task was created for it. */
   | { readonly kind: "rebalancing"; readonly serviceId: string; readonly taskId: string }
-  /** Without a note, the canaries no longer wait. */
+  /** Sets the note that tells users what the canaries wait for. Undefined removes it. */
   | { readonly kind: "canaryNote"; readonly serviceId: string; readonly note: Note | undefined; readonly nowMs: number }
   | { readonly kind: "updateStatus"; readonly serviceId: string; readonly status: UpdateStatus }
   /** Notes the last revision that has worked. If it is not the current revision, a rollback goes there. */
@@ -96,7 +100,7 @@ export function stopStepWithReason(reason: string | undefined, task: Task): Step
   return stopStep(task).map((action) => (action.kind === "desire" ? { ...action, reason } : action));
 }
 
-/** Notes that a stranded task no longer waits for the start of its replacement. */
+/** Notes that the replacement of a stranded task (one on a Down node) is no longer deferred. */
 export function undeferStep({ id, outage }: Task): Step {
   if (outage === undefined) return [];
   const { isDeferred: _, ...rest } = outage;

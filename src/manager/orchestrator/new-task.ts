@@ -48,6 +48,8 @@ export function newSlotTask(
   others: readonly Task[],
   restart?: RestartRecord,
 ): Task {
+  // A delayed task has the desired state READY: its node prepares it, but does not start it. `outgoingIn` finds the old
+  // task of a stop-first replacement, which runs until the new one is prepared.
   const isDelayed =
     remainingDelayMs(context, restart) > 0 ||
     others.some((task) => isStopping(context, task)) ||
@@ -89,6 +91,7 @@ function openDrainsOf(context: ServiceContext, old: Task): readonly string[] {
 function earlierCounts(context: ServiceContext, others: readonly Task[]): Partial<Task> {
   const present = others.filter((task) => !isFromEarlierIteration(context, task) && roleOf(task) !== "canary");
   const failuresUpTo = (task: Task): number => (task.earlierFailures ?? 0) + Number(hasFailed(task));
+  // Only failures with the current spec count, so a dirty task (one with an older spec) is left out.
   const earlierFailures = present
     .filter((task) => failuresUpTo(task) > 0 && !isTaskDirty(context, task))
     .reduce((most, task) => Math.max(most, failuresUpTo(task)), 0);
@@ -111,11 +114,15 @@ export function delaysUnplaced(context: ServiceContext, slot: readonly Task[]): 
   return slot.some((task) => mayOutlastOutage(context, task));
 }
 
-/** Only a task that may have a running container is worth keeping, and only if the node gave no notice. */
+/**
+ * Whether a task on an unreachable node is kept in case that node returns. Only a task that may have a running
+ * container is worth keeping, and only if the node gave no notice that it was leaving.
+ */
 export function mayOutlastOutage(context: ServiceContext, task: Task): boolean {
   if (!isWanted(task) || !isOnNode(task) || task.desiredState === TaskState.READY) return false;
   const node = context.node(task.nodeId);
   if (node === undefined || node.status?.hasLeft || !isUnreachable(context, task)) return false;
+  // A global service keeps no task on a node that may have none, such as a drained one.
   return !isGlobal(context.spec) || nodeEligibility(context, node) !== "none";
 }
 

@@ -134,7 +134,7 @@ export interface ServiceContext {
   pullState(old: Task, candidate: Task): PullState;
   /** Whether the task lacks a node, and the node of the task that it replaces still pulls its image. */
   waitsForPull(task: Task): boolean;
-  /** The slot that is on the home of a volume which all slots name. */
+  /** The slot on the node that has the data of a volume which all slots name. A scale-down keeps it. */
   keptSlot(): number | undefined;
   /** The zones with the data of the stack's other services. */
   dataZones(): ReadonlySet<string>;
@@ -290,17 +290,24 @@ export function isLastAttempt(context: ServiceContext, task: Task): boolean {
   return task.jobIteration !== undefined && isOnlyAttempt(task, context.specOfTask(task));
 }
 
-/** False away from the task's group, and on a drained node unless its data has yet to move. An owner takes its sidecars along. */
+/**
+ * Whether the task may stay on its node. It may not if its group is elsewhere, or if the node is drained, unless its
+ * data has yet to move from there. A sidecar always may, because its owner takes it along.
+ */
 export function mayStay(context: ServiceContext, task: Task): boolean {
   if (task.nodeId === "" || context.group?.followsOwner) return true;
   if (!isDraining(context.node(task.nodeId))) return !context.group?.mustMove(task);
   return context.volumesToMove(task.slot)[0]?.home === task.nodeId;
 }
 
-/** Whether the task keeps running on its drained node, because no other node may have its directory. */
+/**
+ * Whether the task keeps running on its drained node, because it writes a bind-mounted directory that no other node may
+ * have.
+ */
 export function needsDirectory(context: ServiceContext, task: Task): boolean {
   if (context.group && isServing(task) && !mayStay(context, task) && context.group.holdsDirectory(task)) return true;
-  // The node fills the path of project files after the task's placement.
+  // `filledFolders` are the slot's bind-mounted directories with content. Project files count too, although the node
+  // writes them only after the task's placement.
   const hasDirectory = task.filledFolders.length > 0 || context.spec.task?.container?.mounts.some(({ files }) => files);
   if (!hasDirectory || roleOf(task) !== "replica" || stateOf(task) !== TaskState.RUNNING) return false;
   return !mayStay(context, task) && replicasOf(context.spec) !== undefined && context.hasSingleWriter(task.slot);

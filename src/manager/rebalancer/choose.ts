@@ -20,7 +20,7 @@ export interface Facts {
   /** Monotonic, like the times in `steadiness`. */
   readonly nowMs: number;
   readonly steadiness: Steadiness;
-  /** The services with a step under way. */
+  /** The services with a step under way. A step moves one task to another node. */
   readonly busy: ReadonlySet<string>;
   /** How much longer the service must be left alone, after a change of its tasks or a failed step. */
   readonly restMs: (service: Service) => number;
@@ -36,7 +36,10 @@ export interface Choice {
   readonly againInMs?: number;
 }
 
-/** Yields the next steps of rebalancing. Requests come first, and wait for no node. */
+/**
+ * Returns the next choice, and yields only to let other work run. Users' requests come first, and do not wait for a
+ * node to become stable.
+ */
 export function* choose(facts: Facts, ids: readonly string[]): Generator<void, Choice> {
   const services = ids.toSorted().flatMap((id) => facts.view.table("service").get(id) ?? []);
   const requested = services.filter(({ rebalance }) => rebalance?.isRequested);
@@ -48,6 +51,7 @@ function* chooseRequested(facts: Facts, requested: readonly Service[]): Generato
   const free = yield* subjectsOf(facts, found, requested);
   const begin = yield* beginning(facts, found, free, true);
   const isOver = begin === undefined && !requested.some(({ id }) => facts.busy.has(id));
+  // A request ends if its service is blocked, and all end once no step is under way or can begin.
   const going = new Set(isOver ? [] : free.map(({ service }) => service.id));
   return { begin, endedRequests: requested.map(({ id }) => id).filter((id) => !going.has(id)) };
 }
@@ -56,15 +60,18 @@ function* chooseAutomatic(facts: Facts, services: readonly Service[]): Generator
   const { view, steadiness, nowMs } = facts;
   const found = yield* survey(view, facts.wallMs);
   const all = (yield* subjectsOf(facts, found, services)).flatMap((each) => {
+    // Without automatic rebalancing, a task moves only to get into the zone of its stack's data.
     if (each.isAutomatic) return each;
     return each.followsData ? { ...each, subject: { ...each.subject, isOnlyForZone: true } } : [];
   });
   const rested = all.filter(({ service }) => facts.busy.has(service.id) || facts.restMs(service) === 0);
   const remainingMs = (info: NodeInfo, steadyMs: number): number => steadiness.remainingMs(info.id, steadyMs, nowMs);
+  // A node is a target only once it has been stable for the service's `steadyMs`.
   const steady = rested.map((each) => {
     const isTarget = (info: NodeInfo): boolean => remainingMs(info, each.steadyMs) === 0 && each.subject.isTarget(info);
     return { ...each, subject: { ...each.subject, isTarget } };
   });
+  // Updates distort the nodes' task counts, so the load is evened out only while there are none.
   const begin = yield* beginning(facts, found, steady, !found.hasUpdates);
   if (begin !== undefined || facts.busy.size > 0) return { begin };
   const ready = [...found.nodes.all()].filter(({ isReady }) => isReady);

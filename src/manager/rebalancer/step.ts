@@ -72,6 +72,7 @@ export function outcomeOf(view: View, service: Service, step: RequestedStep, age
   if (why !== undefined) return { kind: "failed", why, keepsOld };
   const spec = specOf(view, service);
   if (keepsOld) {
+    // Under stop-first, the prepared task waits for the old one to stop. That needs all other replicas to be running.
     const awaitsOldStop = task.desiredState === TaskState.READY && stateOf(task) === TaskState.READY;
     if (!awaitsOldStop) return wait;
     const others = wantedTasks(view, service).filter(({ id }) => id !== task.id);

@@ -52,7 +52,10 @@ export function blockerOf(view: View, service: Service): Blocker | undefined {
   return rolloutBlocker(view, service, tasks) ?? (runsEachReplica(tasks, replicas) ? undefined : notRunning);
 }
 
-/** A group moves behind its first member, and only if each member could move by itself. */
+/**
+ * A group (services that share a node) moves behind its first member by name, and a sidecar behind its owner. It moves
+ * only if each member could move by itself.
+ */
 function groupBlocker(view: View, service: Service, spec: ServiceSpec): Blocker | undefined {
   const members = isGrouped(view, spec) ? groupMembersOf(view, service.id) : [];
   const leads = (each: GroupMember): boolean =>
@@ -129,7 +132,8 @@ function lasting(reason: Blocker["reason"], text: string): Blocker {
 }
 
 /**
- * A volume that several replicas name has no home, nor has a directory that existed before. A step would leave both.
+ * Whether a move would leave the task's data behind. Local data counts even if Skep has not tied it to a node, as with
+ * a volume that several replicas name, or a directory that existed before.
  */
 function keepsData(view: View, task: Task): boolean {
   const written = writtenDataOf(taskSpecOf(view, task), task.serviceId);

@@ -37,6 +37,10 @@ export function* survey(view: View, nowMs: number): Generator<void, Survey> {
   return { nodes, balance: new Balance(nodes, jobIds, nowMs), hasUpdates };
 }
 
+/**
+ * What the search needs to know of one service: the tasks that may move, the tasks of its group that would move with
+ * each (`followers`), and the nodes that may take them.
+ */
 export function subjectOf(view: View, { nodes }: Survey, service: Service, isTarget: Subject["isTarget"]): Subject {
   const tasks = replaceableTasks(view, service);
   const replaceable = new Set(tasks.map(({ id }) => id));
@@ -48,7 +52,7 @@ export function subjectOf(view: View, { nodes }: Survey, service: Service, isTar
   return { group: groupOfService(view, service, nodes), replaceable, followers, isTarget: hasRoom };
 }
 
-/** Counts the step's slot on its target alone. The old task keeps its resources. */
+/** Counts a task that is being moved on its target node only. The old task still reserves its resources. */
 function anticipateStep(view: View, nodes: NodeSet, { id, rebalance }: Service): void {
   if (rebalance?.move === undefined) return;
   const { taskId, slot, toNodeId } = rebalance.move;
@@ -101,6 +105,7 @@ export function* allSteps(
     }
   }
   const all = byService(subjects);
+  // Repeat until a round finds no step. The load is evened out only in a round in which no service needs spreading.
   for (let before = -1; before < steps.length;) {
     before = steps.length;
     for (const subject of subjects) yield* take(() => balance.nextOfService(subject));

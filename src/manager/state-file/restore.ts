@@ -124,11 +124,13 @@ export async function restoredSnapshot(
     makeOnlyManager(tx, manager);
     suspendBackups(tx);
     beginNotingNodes(tx);
-    // The erasure may have ended since, and a new stack of that name may have its data on the nodes.
+    // An erasure deletes a stack's data. It may have ended since, and a new stack of that name may have data on the
+    // nodes.
     for (const { id } of [...tx.table("erasure").all()]) tx.delete("erasure", id);
     if (tx.cluster?.rootCa)
       tx.put("cluster", { ...tx.cluster, rootCa: { ...tx.cluster.rootCa, joinTokens: manager.joinTokens } });
     recordRestore(tx, header, manager.nodeId);
+    // A backup of a recovery drill does not make this swarm a drill. Only `isDrill` does, below.
     if (tx.cluster?.isDrill) tx.put("cluster", { ...tx.cluster, isDrill: undefined });
   });
   // These write one row at a time, because a table may not fit in one transaction.
@@ -163,7 +165,10 @@ function makeOnlyManager(tx: Transaction, { nodeId, raftId, addr, certificate }:
   }
 }
 
-/** Has each home verified, and ends all moves. Data may have moved since the backup, and must not be overwritten. */
+/**
+ * Has each volume's home (the node with its data) verified, and ends all moves. Data may have moved since the backup,
+ * and must not be overwritten.
+ */
 async function markHomesUnverified(view: View, writer: Writer): Promise<void> {
   for (const row of [...view.table("volume").all()])
     await writer.update((tx) => tx.put("volume", { ...row, isUnverified: true, move: undefined, successor: "" }));

@@ -19,7 +19,10 @@ export function withManualScale(
 ): { readonly spec: ServiceSpec; readonly scaledFrom?: number } {
   const stack = stackOf(spec);
   const replicas = replicasOf(current);
+  // Only a replicated service without autoscaling, in a stack that gets automatic deploys, keeps a manual scale.
   if (replicas === undefined || autoscalingOf(spec) || !automaticStack(view, stack)) return { spec };
+  // `scaledFrom` is the number of replicas before a user scaled the service. For example, the file says 2 and a user
+  // scales to 5: `deployed` is 2, and automatic deploys keep 5 for as long as the file says 2.
   const deployed = scaledFrom ?? replicas;
   if (!isDeploy) return deployed === replicasOf(spec) ? { spec } : { spec, scaledFrom: deployed };
   const isKept = isAutomaticRun(view, stack) && deployed === replicasOf(spec) && deployed !== replicas;
@@ -46,11 +49,12 @@ export function setHoldReason(tx: Transaction, stack: string, holdReason: string
   if (row && row.holdReason !== holdReason) tx.put("stack", { ...row, holdReason });
 }
 
+/** Whether a deploy with `--auto`, as from a CI job, holds the stack's lock. */
 export function isAutomaticRun(view: View, stack: string | undefined): boolean {
   return view.table("stackLock").get(stack ?? "")?.origin?.auto !== undefined;
 }
 
-/** Previews are disposable, so a push always overwrites them. */
+/** The stack's row, if it gets automatic deploys. Previews are disposable, so a push always overwrites them. */
 function automaticStack(view: View, stack: string | undefined): StackRecord | undefined {
   const row = view.table("stack").get(stack ?? "");
   return row?.preview || row?.auto?.isOfPreview ? undefined : row;

@@ -30,6 +30,7 @@ export function supersededText(view: View, stack: string, run: Run, nowMs: numbe
   const text = `run ${newest.number}${commit} of ${stack} is newer than run ${number}`;
   if (!run.isRemoval) rejectRerun(new Stack(view, stack), number, text, isRecent(newest, nowMs));
   if (isRecent(newest, nowMs)) return text;
+  // The newer run is more than a day old. If the stack has been removed, there is nothing to overwrite.
   if (!existingStacks(view).has(stack)) return undefined;
   throw new SwarmError(
     "FailedPrecondition",
@@ -41,8 +42,10 @@ export function supersededText(view: View, stack: string, run: Run, nowMs: numbe
 function rejectRerun(stack: Stack, run: number, superseded: string, wouldSkip: boolean): void {
   const deploys = stack.releases.filter(({ origin, rollbackTo }) => origin?.auto !== undefined && !rollbackTo);
   const own = deploys.find(({ origin }) => origin?.auto === run);
+  // No error is needed if the stack is gone, or already runs this job's release.
   if (stack.services.size === 0 || (own?.result === "converged" && stack.matches(own))) return;
-  // No job is so late that the history has dropped the releases of later runs.
+  // If even the oldest stored deploy is from a later run, this job is too old to be merely late, so it is a rerun whose
+  // release has left the history. Any other job without a release of its own is just late, and is not rejected here.
   const isBeforeHistory = !stack.release(1) && run < (deploys.at(-1)?.origin?.auto ?? 0);
   if (!own && !(isBeforeHistory && wouldSkip)) return;
   const fix =
@@ -71,6 +74,7 @@ export function noteRefusal(tx: Transaction, id: string): void {
   if (!tx.table("stack").get(id)) tx.put("stack", StackRecord.fromPartial({ id }));
 }
 
+/** Deletes the rows of removed stacks, except those with a recent run or with the user who removed them. */
 function forgetRemovedStacks(tx: Transaction, except: string, nowMs: number): void {
   const existing = existingStacks(tx);
   const newestFirst = [...tx.table("stack").all()]

@@ -66,11 +66,12 @@ interface Inputs extends RollbackOptions {
   readonly target: Release;
   readonly facts: NodeFacts;
   readonly nowMs: number;
-  /** The services of the target, by each of their routes. */
+  /** The services of the target release, by each HTTP route (host and path) that they serve. */
   readonly claims: ReadonlyMap<string, readonly { readonly name: string }[]>;
 }
 
 export function planRollback(stack: Stack, options: RollbackOptions, facts: NodeFacts, nowMs: number): RollbackPlan {
+  // An automatic rollback undoes only what the failed deploy changed. `undo` has those services, and the state before.
   const undo = options.isAutomatic ? undoOf(stack) : undefined;
   if (options.isAutomatic && undo === undefined)
     throw new SwarmError(
@@ -88,16 +89,16 @@ export function planRollback(stack: Stack, options: RollbackOptions, facts: Node
   const returning = target.services.filter(
     ({ name }) => added.length > 0 && stack.changesSince(target, name).length > 0,
   );
+  // The ports, data and capacity that the returning services need. An added service that holds one is removed early.
   const needed = new Set(returning.flatMap((each) => needsOf(stack.specOf(each), stack.services.has(each.name))));
   const { points = [], ...data } = options.restoresData ? planData(stack, target, except) : {};
   const parts: readonly Part[] = [
     { ...data, steps: points.map(dataStep) },
     ...added.filter(isIncluded).map((service) => planRemoval(stack, service, needed)),
-    ...target.services
-      .filter(isIncluded)
-      .map((member) =>
-        undo?.undone.has(member.name) === false ? planUnsent(stack, member, undo) : planReturn(inputs, member),
-      ),
+    ...target.services.filter(isIncluded).map((member) =>
+      // An automatic rollback leaves the spec of a service alone if the failed deploy's change is not to be undone.
+      undo?.undone.has(member.name) === false ? planUnsent(stack, member, undo) : planReturn(inputs, member),
+    ),
   ];
   const steps = new Map(
     parts.flatMap(({ steps = [] }) => steps).map((step) => [`${step.action} ${step.id} ${step.name}`, step]),
@@ -152,7 +153,11 @@ function planRemoval(stack: Stack, service: Service, needed: ReadonlySet<Holding
 
 const isWorking = (task: Task): boolean => isActive(task) && !task.restart?.backoffMs;
 
-/** A port, data or room. A service that holds what a returning service needs is in its way, as after a new name. */
+/**
+ * Something that a service occupies: a published port, the ID of a volume or directory that it writes, or a marker.
+ * "some room" stands for reserved CPU or memory, and "for sites" and "for a service" for the two uses of the proxy's
+ * ports. A service that holds what a returning service needs is in its way, as when the deploy renamed a service.
+ */
 type Holding = string | number;
 
 function holdingsOf(spec: ServiceSpec): readonly Holding[] {
@@ -164,7 +169,10 @@ function needsOf(spec: ServiceSpec, exists: boolean): readonly Holding[] {
   return [...portsAndDataOf(spec, "for a service", "for sites"), ...(exists ? [] : ["some room"])];
 }
 
-/** Sites share the proxy's ports with each other, but not with a service that publishes one of them. */
+/**
+ * Sites share the proxy's ports with each other, but not with a service that publishes one of them. `needsOf` passes
+ * the two markers in the opposite order to `holdingsOf`, so that each use conflicts only with the other.
+ */
 function portsAndDataOf(spec: ServiceSpec, ifSites: string, ifPublished: string): readonly Holding[] {
   const ports = spec.endpoint?.ports.flatMap(({ publishedPort }) => publishedPort || []) ?? [];
   const ofProxy = spec.sites ? [ifSites] : proxyPorts.flatMap((port) => (ports.includes(port) ? ifPublished : []));
@@ -188,6 +196,7 @@ export function runningInPlaceOf(view: View, removals: readonly string[]): (retu
   };
 }
 
+/** Plans the steps that give one service (a `member` of the target release) its spec from that release. */
 function planReturn(inputs: Inputs, member: ReleasedService): Part {
   const { stack } = inputs;
   const { name, after } = member;
@@ -205,9 +214,11 @@ function planReturn(inputs: Inputs, member: ReleasedService): Part {
   if (!service || !present) return { warnings, steps: [...steps, step({ ...fields, action: "create", spec })] };
   const changes = releaseChanges(present, spec);
   const state = service.updateStatus?.state;
+  // A paused update needs a step even if the spec is already right, because some tasks may still run another one.
   if (changes.length === 0 && state !== UpdateState.PAUSED && state !== UpdateState.ROLLBACK_PAUSED)
     return { steps, warnings };
   const data = inputs.isAutomatic ? dataAtRisk(inputs, service, spec) : undefined;
+  // Set for a sidecar that would stop sharing its owner's network. Only a user's own rollback may do that.
   const leaves =
     sharesNetwork(present) && !sharesNetwork(spec) && `leave the network of ${sidecarLabel.of(present)?.owner}`;
   if (data !== undefined || (leaves && inputs.isAutomatic)) {
@@ -216,6 +227,7 @@ function planReturn(inputs: Inputs, member: ReleasedService): Part {
     const text = `${name} is not rolled back, because ${reason}. '${command}' rolls it back too.`;
     return { warnings: [text] };
   }
+  // An update cannot change the mode, such as replicated to global, so that takes a removal and a creation.
   const own =
     present.mode?.$case === spec.mode?.$case
       ? [step({ ...fields, action: "update", spec, after: [...after, ...routeTakers(inputs, name, present)] }, changes)]
@@ -259,13 +271,17 @@ function routeTakers({ claims }: Inputs, name: string, present: ServiceSpec): re
 /** Whether a user chose the number of replicas. A rollback under load must not take them away, but it ends a stop. */
 function wasScaled(stack: Stack, name: string, present: ServiceSpec): boolean {
   const counts = stack.recent.flatMap((release) => stack.specIn(release, name) ?? []).map(replicasOf);
+  // `scaledFrom` records a manual scale. A number that no recent release has is a manual scale too.
   const isKept = stack.services.get(name)?.scaledFrom !== undefined;
   // A user's own rollback starts a service that was scaled to 0. That of a failed push must not.
   if (replicasOf(present) === 0) return isKept && isAutomaticRun(stack.view, stack.name);
   return isKept || (replicasOf(present) !== undefined && !counts.includes(replicasOf(present)));
 }
 
-/** Makes the release's versions the current versions, so that the next deploy compares its files with them. */
+/**
+ * Makes the release's versions of its secrets and configs the current versions, so that the next deploy compares its
+ * files with them.
+ */
 function planPayloads({ view, services }: Stack, released: ServiceSpec, spec: ServiceSpec): Part {
   const uses = payloadUses(spec.task?.container);
   const steps = uses.flatMap(({ kind, name, id }) => {
@@ -296,7 +312,7 @@ function dataAtRisk(inputs: Inputs, service: Service, spec: ServiceSpec): string
   return found.find(({ risk }) => risk)?.data ?? databaseOf(stack, present, facts);
 }
 
-/** Asks the validator about the stack before and after all steps. */
+/** Checks what the steps would do to the stack's data, by comparing its specs before and after all of them. */
 function validateSteps(
   { stack, target, facts, isAutomatic, nowMs }: Inputs,
   steps: readonly PlannedStep[],
@@ -340,6 +356,7 @@ function dataStep({ volume, release }: StoredPoint): PlannedStep {
 
 function migrationWarnings({ stack, target, restoresData, isAutomatic }: Inputs): readonly string[] {
   const points = pointsAfter(stack, target);
+  // A restore of the data undoes the jobs of the release with the earliest restore point, and of all later ones.
   const savedAt = restoresData ? Math.min(...points.map(({ release }) => release.number)) : Infinity;
   const later = stack.releases.filter(({ number }) => number > target.number && number < savedAt);
   const ran = later.flatMap((release) => release.changed.flatMap((name) => memberOf(release, name) ?? []));

@@ -22,12 +22,15 @@ const namedMax = 5;
 /** The first later point of each volume that the target writes, also if that point has failed. */
 export function pointsAfter(stack: Stack, target: Release, except: readonly string[] = []): readonly StoredPoint[] {
   const later = stack.releases.filter(({ number }) => number > target.number);
-  // A point with a phase may yet be withdrawn, and the application goes on writing.
+  // Only a finished point counts. One that still has a `phase` may yet be withdrawn, while the application goes on
+  // writing.
   const all = later.flatMap((release) => release.points.flatMap((point) => (point.phase ? [] : { ...point, release })));
   if (all.length === 0) return [];
   const writers = writersIn(stack, target);
   const kept = writers.filter(({ name }) => except.includes(name));
   const wanted = writtenBy(stack.view, writers).difference(writtenBy(stack.view, kept));
+  // Releases are listed newest first and a later entry overwrites an earlier one, so each volume keeps its oldest
+  // point.
   const first = [...new Map(all.map((point) => [point.volume, point])).values()];
   const points = first.filter(({ volume }) => wanted.has(volume));
   // A directory comes back with the one that contains it.
@@ -36,7 +39,7 @@ export function pointsAfter(stack: Stack, target: Release, except: readonly stri
   return points.filter((point) => !isInner(point));
 }
 
-/** The releases whose data each of a volume's snapshots is, newest first. */
+/** Maps each snapshot of the volume to the releases whose data it holds, newest first. */
 export function releasesBySnapshot(view: View, volume: string): ReadonlyMap<string, readonly number[]> {
   const found = new Map<string, number[]>();
   const name = [...view.table("release").all()].find(({ points }) =>
@@ -77,6 +80,7 @@ export function planData(stack: Stack, target: Release, except: readonly string[
 export function isJobUndone(view: View, job: Service): boolean {
   if (job.jobStatus === undefined || job.schedule) return false;
   const releases = releasesOf(view, stackOf(specOf(view, job)) ?? "");
+  // The points of a rollback hold the data that it replaced, so the newest one tells when data was last restored.
   const [replaced] = releases.flatMap(({ rollbackTo, points }) => (rollbackTo ? points : []));
   return (
     replaced !== undefined && millis(job.jobStatus.lastExecution) <= millis(replaced.at) && !isJobInEffect(view, job)

@@ -27,18 +27,23 @@ const namedMax = 5;
 
 /** The result of a release that has nothing more to send. Undefined: a service is still on its way. */
 export function conclusionOf(stack: Stack, release: Release, evaluate: ServiceEvaluator): Conclusion | undefined {
-  const left = release.changed.filter((name) => !isMinor(stack.changesSince(release, name)));
-  const other = left.find((name) => !stack.services.get(name)?.rolledBack?.isAutomatic);
+  // The services that no longer have the release's spec, replicas aside. If one rolled itself back, the release has
+  // failed. If something else changed it, the release is superseded.
+  const diverged = release.changed.filter((name) => !isMinor(stack.changesSince(release, name)));
+  const other = diverged.find((name) => !stack.services.get(name)?.rolledBack?.isAutomatic);
   if (other !== undefined) return { result: "superseded", error: `${other} was changed in the meantime` };
   // What `compose create` has sent is untested until it starts.
   if (!release.rollbackTo && release.changed.some((name) => awaitsStart(stack, name))) return undefined;
   const evaluated = release.services
+    // An orphan is a service that the Compose file does not have. It counts only if this release changed it.
     .filter(({ name, isOrphan }) => !isOrphan || release.changed.includes(name))
     .flatMap(({ name }) => stack.services.get(name) ?? [])
     .map((service) => ({ name: service.name, progress: progressIn(stack, service, evaluate) }));
   // A program may crash until its database is ready, so a failure counts only when the others have settled.
   if (evaluated.some(({ progress }) => progress === "running" || progress === "progressing")) return undefined;
-  const failed = evaluated.flatMap(({ name, progress }) => (progress === "failed" || left.includes(name) ? name : []));
+  const failed = evaluated.flatMap(({ name, progress }) =>
+    progress === "failed" || diverged.includes(name) ? name : [],
+  );
   return failed.length === 0 ? { result: "converged" } : failure(failed);
 }
 
@@ -63,6 +68,8 @@ export function nextOfRollback(
     // A service that was broken before the failed deploy must not keep that deploy's new services in the stack.
     const own = { ...release, services: release.services.filter(({ name }) => release.changed.includes(name)) };
     const decisive = release.isRequested ? conclusion : conclusion && conclusionOf(stack, own, evaluate);
+    // Only `isLast` steps remain. They run once the services have converged: all of them in a user's own rollback
+    // (`isRequested`), and only the changed ones in an automatic one. An empty list means to keep waiting.
     return decisive?.result === "converged" && steps.length > 0 ? steps : (conclusion ?? []);
   }
   // Only the services that the rollback changes hold others back.

@@ -36,7 +36,10 @@ const pointsKept = 5;
 /** Runs one write of the lock's holder, and adds the services that it changes to the holder's release. */
 export function recordWrite<T>(tx: Transaction, lock: StackLock, write: () => T): T {
   const before = new Stack(tx, lock.id);
+  // The deploy's services that are absent only because they were taken down.
   const down = new Set(lock.deploy?.services.flatMap(({ name }) => (before.isDown(name) ? name : [])));
+  // `isRun`: the lock's holder runs a one-off command, and makes no release. `wasTarget`: a rollback would return to
+  // the newest release, so the run must not add its changes to that release.
   const wasTarget = lock.isRun && before.rollbackTarget === before.releases[0];
   const result = write();
   if (lock.isRun) markPlaceholders(tx, before);
@@ -45,9 +48,11 @@ export function recordWrite<T>(tx: Transaction, lock: StackLock, write: () => T)
   const written = [...names].filter((name) => before.services.get(name) !== after.services.get(name));
   const ofSites = lock.rollback ? [] : withChangedSites(tx, after, written);
   if (written.length + ofSites.length === 0) return result;
+  // The services that were down and come back with their last good spec. They do not count as changed.
   const returned = lock.rollback
     ? []
     : written.filter((name) => down.has(name) && !ofSites.includes(name) && isAsReleased(after, name, lock));
+  // The services that were created, removed or given another spec. In a rollback, every written service counts.
   const respecified = written.filter((name) => {
     const old = before.services.get(name);
     const now = after.services.get(name);
@@ -126,6 +131,8 @@ export function openRelease(tx: Transaction, stack: Stack, lock: StackLock, targ
   if (newest?.result === "deploying") tx.put("release", { ...newest, result: "superseded" });
   const present = [...stack.services.values()];
   const wasConverged = lock.deploy?.wasConverged === true;
+  // No release has the present state if the stack has none yet, or was changed by hand. A rollback, which has a
+  // `target`, records such changes only if the stack worked with them.
   if (present.length > 0 && (newest === undefined || (stack.hasDrifted && (wasConverged || !target)))) {
     addRelease(tx, stack.name, {
       result: wasConverged ? "converged" : "failed",
@@ -250,6 +257,7 @@ function surplus(newestFirst: readonly Release[]): readonly Release[] {
   const newest = newestFirst[0];
   const good = newestFirst.find(({ result }) => result === "converged");
   const saving = newestFirst.filter(({ points, rollbackTo }) => points[0] && !rollbackTo);
+  // A restore point holds the data from before its release, so the release before it stays too.
   const ofPoints = saving.slice(0, pointsKept).flatMap(({ number }) => [number, number - 1]);
   // The first of many failed deploys has the data of the good release.
   const ofGood = saving.findLast(({ number }) => number > (good?.number ?? Infinity));
@@ -277,6 +285,7 @@ function memberFor({ name, id, revision }: Service, { deploy }: StackLock): Rele
   return { name, serviceId: id, revision, after: listed?.after ?? [], isOrphan: !listed, hasCompleted: false };
 }
 
+/** Whether the service has run to its end, like a migration: all tasks have ended, and at least one has succeeded. */
 export function hasCompleted(stack: Stack, service: Service): boolean {
   if (effectiveRestartPolicy(stack.specOf(service).task?.restart).condition === RestartCondition.ANY) return false;
   const states = [...stack.view.table("task").by("service", service.id)].map(stateOf);

@@ -19,8 +19,8 @@ import { sitePayloadUsers } from "../sites/sites.ts";
 import { withSharedVolumes } from "../volumes/replicas.ts";
 
 /**
- * The spec that a rollback gives a service. Restarts, the registry's login and the secrets of others stay as they are
- * now: an old login or password may have been revoked.
+ * The spec that a rollback gives a service. The restart counter (`forceUpdate`), the registry's login, and the secrets
+ * and configs that the stack does not own stay as they are now: an old login or password may have been revoked.
  */
 export function restoredSpec(
   view: View,
@@ -43,8 +43,12 @@ export function restoredSpec(
   return withSharedVolumes(view, replicas === undefined ? spec : withReplicas(spec, replicas), present);
 }
 
-/** Whether a rollback brings back the old content. An old certificate may have expired, and a webhook is the swarm's. */
+/**
+ * Whether a rollback brings back the old content of a secret or config. It does not for a certificate, which may have
+ * expired, or for a secret that a setting of the swarm names, such as a webhook's URL.
+ */
 function followsReleases(view: View, stack: string | undefined, use: { kind: PayloadKind; name: string }): boolean {
+  // An external secret or config does not belong to the stack's releases.
   if (stackOf(versionsOf(view, use.kind, use.name)[0]?.spec) !== stack) return false;
   // A site's old passwords may have been revoked.
   if (sitePayloadUsers(view, use).length > 0) return false;

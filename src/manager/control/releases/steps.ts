@@ -70,6 +70,7 @@ export function applyStep(
   modules: StepModules,
   mayBeStopped = true,
 ): Forgotten {
+  // The restore of a volume takes longer than a transaction, so `DataRollbacks` carries it out.
   if (isDataStep(step)) return [];
   if (step.kind === "secret" || step.kind === "config") restorePayload(tx, new Stack(tx, stack), step.kind, step);
   else if (step.action === "remove") {
@@ -99,6 +100,7 @@ function restore(
   mayBeStopped: boolean,
 ): void {
   const member = memberNamed(tx, stack, step.name);
+  // A placeholder is a service without replicas that only owns a one-off run. It is removed below, to free its name.
   const service = member?.isPlaceholder ? undefined : member;
   // A rollback starts nothing, so a user can stop a harmful release and go back before the next start.
   const staysStopped = !step.starts && (service ? isStopped(service) : mayBeStopped && new Stack(tx, stack).isStopped);
@@ -135,7 +137,10 @@ function returnToSpec(tx: Transaction, service: Service, spec: ServiceSpec, nowM
   returnToRevision(tx, { ...service, lastRevision: Math.max(number, service.lastRevision) }, number, wallTime(nowMs));
 }
 
-/** Services of other stacks follow at once, as they did in the deploy. */
+/**
+ * Makes an old version of a secret or config the current one. Services of other stacks that use it are updated at once,
+ * as they were in the deploy.
+ */
 function restorePayload(tx: Transaction, stack: Stack, kind: PayloadKind, { id, name }: RollbackStep): void {
   const [current] = versionsOf(tx, kind, name);
   const version = tx.table(kind).get(id);

@@ -26,6 +26,7 @@ export interface Undo {
 /** Undefined: the deploy is the stack's first. */
 export function undoOf(stack: Stack): Undo | undefined {
   const held = stack.view.table("stackLock").get(stack.name);
+  // `lock` and `own` are the lock and the release of the failed deploy.
   const lock = held?.rollback ? undefined : held;
   const own = stack.release(lock?.release);
   const earlier = stack.releases.filter((each) => each !== own);
@@ -41,7 +42,9 @@ export function undoOf(stack: Stack): Undo | undefined {
   const services = [...new Set([...stack.services.keys(), ...undone])].sort().flatMap((name) => {
     const known = memberOf(previous, name);
     const service = stack.services.get(name);
-    // A lock of format 10 does not say what its deploy has replaced.
+    // An undone service returns to the revision that the deploy replaced, and any other keeps its present one. A lock
+    // of format 10 does not say what its deploy has replaced, so the previous release stands in. An empty `serviceId`
+    // means that the deploy created the service, which is then left out.
     const { serviceId = "", revision = 0 } =
       (undone.has(name) ? (replaced.get(name) ?? known) : service && revisionIn(service)) ?? {};
     return serviceId ? ReleasedService.fromPartial({ isOrphan: true, ...known, name, serviceId, revision }) : [];
@@ -76,7 +79,10 @@ function stateBefore(stack: Stack, lock: StackLock, name: string, isDown: boolea
   return memberOf(released.find((each) => isMinor(stack.changesSince(each, name))) ?? released[0], name);
 }
 
-/** A return to an update that has failed, or has not reached all tasks, would roll it out over the tasks that work. */
+/**
+ * The revision to return to: the current one, or the last good one if the current one's update has failed or has not
+ * reached all tasks. A return to such an update would roll it out over the tasks that work.
+ */
 function revisionInEffect({ view }: Stack, service: Service): number {
   const { state, canary } = service.updateStatus ?? {};
   const tasks = [...view.table("task").by("service", service.id)].filter(isWanted);
@@ -86,10 +92,14 @@ function revisionInEffect({ view }: Stack, service: Service): number {
   return good !== undefined && view.table("revision").get(revisionId(service.id, good)) ? good : service.revision;
 }
 
-/** A scale, a rotated secret and the service's own automatic rollback do not count. */
+/**
+ * Whether somebody changed the service after the deploy did. A scale, a rotated secret and the service's own automatic
+ * rollback do not count.
+ */
 function isOvertaken(stack: Stack, own: Release, name: string): boolean {
   const sent = stack.specIn(own, name);
   const service = stack.services.get(name);
+  // True if somebody removed a service that the deploy sent, or recreated one that the deploy removed.
   if (!sent || !service) return !sent !== !service;
   if (service.rolledBack?.isAutomatic) return false;
   const { view } = stack;

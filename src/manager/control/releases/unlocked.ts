@@ -30,7 +30,7 @@ export function openUnlockedRelease(
   dropSurplus(tx, stack.name);
 }
 
-/** False: no such release is under way. */
+/** Adds the changed service to the open release that no deploy made. False: no such release is under way. */
 export function joinUnlockedRelease(
   tx: Transaction,
   stack: Stack,
@@ -46,7 +46,10 @@ export function joinUnlockedRelease(
   return true;
 }
 
-/** A run changes no service, so its release only keeps the points, and never becomes a rollback's target. */
+/**
+ * Records a one-off command that runs a new image. It changes no service, so its release only keeps the restore points,
+ * and never becomes a rollback's target.
+ */
 export function recordRun(tx: Transaction, stack: Stack): void {
   // The points of a release that is under way precede the run too.
   if (stack.releases[0]?.result === "deploying") return;
@@ -81,7 +84,10 @@ function differing(stack: Stack, known: Release["services"], members: Release["s
   return members.flatMap((member) => (isKnown(member) ? [] : member.name));
 }
 
-/** Docker's deploy runs every job again, and may have begun to restart a service, so this asks less than convergence. */
+/**
+ * Whether the service counts as working in the state before the change. Docker's deploy runs every job again, and may
+ * have begun to restart a service, so this asks less than convergence.
+ */
 function works(stack: Stack, service: Service): boolean {
   const { view } = stack;
   if (service.updateStatus?.state === UpdateState.PAUSED) return false;

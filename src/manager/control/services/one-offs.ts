@@ -43,7 +43,7 @@ import { withoutRevoked } from "../payloads/revocations.ts";
 /** @limit Requests: concurrent `service run` commands */
 const oneOffsMax = 50;
 
-/** The spec of the job. */
+/** The spec of the job that runs a one-off command with a copy of the service's spec, or with the `given` one. */
 export function specOfRun(
   view: View,
   service: Service,
@@ -51,6 +51,7 @@ export function specOfRun(
   command: OneOffCommand,
   given?: ServiceSpec,
 ): ServiceSpec {
+  // A staged service is prepared but not started yet, as during a migration from Docker's swarm.
   if (isStaged(service)) throw new SwarmError("FailedPrecondition", stagedWarning(service.name));
   if ([...view.table("service").all()].filter((each) => each.oneOffOf && !isEndedRun(view, each)).length >= oneOffsMax)
     throw new SwarmError("ResourceExhausted", `${oneOffsMax} runs are in progress: try again later`);
@@ -69,6 +70,7 @@ export function specOfRun(
 /** Refuses a name that a container has. A run of the same stack that has ended gives it up. */
 export function claimContainerName(tx: Transaction, spec: ServiceSpec): void {
   const name = spec.task?.container?.labels[containerNameLabel] ?? "";
+  // Only two slots can have the name: the first, and the one that the name ends in, such as 3 for `shop-web-3`.
   const slots = [1, Number(/\d+$/.exec(name)?.[0] ?? 1)];
   for (const service of [...tx.table("service").all()]) {
     const other = specOf(tx, service);
@@ -100,6 +102,7 @@ export function readOnlyPathsOf(view: View, jobId: string): readonly string[] {
 export function readOnlyAnonymousPathsOf(view: View, jobId: string): readonly string[] | undefined {
   const job = view.table("service").get(jobId);
   if (!job?.oneOffOf || !specOf(view, job).annotations?.labels[readOnlyVolumesLabel]) return undefined;
+  // A retained volume is an anonymous one that Skep reuses. With `skep.data.writers=many`, the run may write it too.
   const sharesRetained = dataWriters.of(specOf(view, job)) === "many";
   const paths = startedTasksOf(view, job.oneOffOf).flatMap((task) => [
     ...(task.status?.container?.anonymousVolumes?.paths ?? []),
@@ -110,6 +113,7 @@ export function readOnlyAnonymousPathsOf(view: View, jobId: string): readonly st
   const staysWritable = (path: string): boolean =>
     !readOnlyPathsOf(view, jobId).includes(path) &&
     [...paths, ...targets].some((inner) => inner !== path && isWithin(inner, path));
+  // Disposable paths, such as /tmp and /run, are not worth reporting.
   return [...new Set(paths)].filter((path) => !isDisposable(path) && !staysWritable(path));
 }
 
@@ -131,7 +135,10 @@ function busyData(view: View): ReadonlySet<string> {
   return new Set(sources.map(withPlainSlashes));
 }
 
-/** A node on which the service has had its local mounts. Undefined: a home decides, or any node will do. */
+/**
+ * A node on which the service has had its local mounts, so that the run sees the same data. Undefined: a volume has a
+ * home (the node to which Skep ties it), which decides, or any node will do.
+ */
 function nodeWithMounts(view: View, { id }: Service, spec: ServiceSpec): string | undefined {
   const data = localDataOf(spec, id, 1);
   if (data.length === 0 || data.some((each) => view.table("volume").get(each.id)?.home)) return undefined;

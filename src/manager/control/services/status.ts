@@ -33,6 +33,7 @@ export function countTasks(view: View, service: Service): ServiceCounts {
   const tasks = [...view.table("task").by("service", service.id)].filter(
     (task) => iteration === undefined || task.jobIteration === iteration,
   );
+  // A stranded task was left on a node that went Down.
   const running = tasks.filter((task) => roleOf(task) !== "stranded" && isTaskRunning(view, task)).length;
   // After an outage, two tasks of one slot may have completed.
   const done = tasks.filter((task) => iteration !== undefined && stateOf(task) === TaskState.COMPLETE);
@@ -70,6 +71,8 @@ function countServedNodes(view: View, spec: ServiceSpec, tasks: readonly Task[])
     if (isJob(spec) && slot.some((task) => stateOf(task) === TaskState.COMPLETE)) return false;
     // As in Docker, a node that is down needs no task. But the outcome of a job's only attempt is still open.
     if (slot.some(isWanted)) return slot.some((task) => isActive(task) || task.outage?.isLost);
+    // No task is meant to run here. The node still counts if its newest task failed and the node is eligible, so that
+    // the failure shows as a missing task.
     return hasFailedThere(slot.reduce((a, b) => (createdAtMs(b) > createdAtMs(a) ? b : a)));
   }).length;
 }

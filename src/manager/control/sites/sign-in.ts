@@ -34,10 +34,15 @@ export function signInRecords(view: View, serviceId: string, spec: ServiceSpec) 
   });
 }
 
-/** `isOwn`: the protected service itself is updated. Other updates may only complete what one stack deploys. */
+/**
+ * Whether to record `present`, the route that serves the sign-in address now. `isOwn`: the protected service itself is
+ * updated. Other updates may only complete what one stack deploys.
+ */
 function accepts(view: View, { signIn, stack }: Protection, present: SignInRoute, isOwn: boolean): boolean {
   const recorded = signIn?.address === present.address ? signIn : undefined;
+  // Never fall back to a wider route than the recorded one, such as from /auth to /.
   if (recorded && !pathCovers(recorded.path, present.path)) return false;
+  // The recorded stack, or at first the protected route's own, is trusted. Another one needs the user's own update.
   if (present.stack === (recorded?.stack ?? stack)) return true;
   if (!isOwn) return false;
   // Another stack's preview never decides who may enter.
@@ -56,6 +61,7 @@ export function checkSignIn(view: View, serviceId: string, spec: ServiceSpec, be
   );
 }
 
+/** Looks up the routes of a hostname as they will be once the service has this spec. Redirects are left out. */
 function routesWith(view: View, serviceId: string, spec: ServiceSpec): RoutesOfName {
   return (name) => [
     ...(siteNamed(view, name)?.claims ?? []).flatMap(({ service, path, redirectTo }) =>

@@ -58,8 +58,9 @@ import { versionsOf } from "../payloads/versions.ts";
 import { checkProtectionKept } from "./traefik.ts";
 
 /**
- * The spec with the field that gives its labels effect, after the checks of its ports and sites. A label from an earlier
- * release takes effect with the first update that passes them, and blocks no update before.
+ * Checks the spec's ports and sites, and returns it with `sites`, the field without which the labels skep.http.* have
+ * no effect. Labels that an earlier Skep version stored without that field take effect with the first update that
+ * passes the checks, and block no update before.
  */
 export function withCheckedEndpoint(
   view: View,
@@ -85,6 +86,8 @@ export function withCheckedEndpoint(
       if (spec.sites.certificate !== stored?.sites?.certificate) checkCertificate(view, spec, nowMs);
       return spec;
     } catch (error) {
+      // Unchanged labels from an earlier version just stay without effect: the code below returns the spec without
+      // `sites`.
       if (!isInherited || !(error instanceof SwarmError)) throw error;
     }
   }
@@ -124,7 +127,7 @@ export function checkProxyLabel(spec: NodeSpec, stored: NodeSpec | undefined): v
   throw rpcError("InvalidArgument", `the node label ${proxyNodeLabel} must be off or unset`);
 }
 
-/** The claims of the other services, also those that an automatic rollback would bring back. */
+/** The routes (claims) of the other services, also those that an automatic rollback would bring back. */
 export function otherClaims(
   view: View,
   serviceId: string,
@@ -260,6 +263,7 @@ function checkRoutesFree(view: View, serviceId: string, spec: ServiceSpec): void
       each.stack === stack &&
       each.path === claim.path &&
       each.redirectTo === claim.redirectTo;
+    // The service already serves this very route, so another's claim to it does not block the update.
     if (served.some(isOwn)) continue;
     const until = served.some(({ service }) => service === conflict.service) ? "" : " until its update has finished";
     throw rpcError(
@@ -269,7 +273,10 @@ function checkRoutesFree(view: View, serviceId: string, spec: ServiceSpec): void
   }
 }
 
-/** Refuses to publish an internal port. A proxy may still send requests to an internal port that was freed. */
+/**
+ * Refuses to publish an internal port, through which the proxies reach a service. Every port that was ever handed out
+ * stays reserved, because a proxy may still send requests to one that was freed.
+ */
 function checkInternalRange(view: View, serviceId: string, spec: ServiceSpec): void {
   const used = Math.min(ingressOf(view)?.hiddenPortsGiven ?? 0, internalPortCount);
   const own = view.table("service").get(serviceId)?.endpoint?.ports ?? [];

@@ -49,6 +49,7 @@ function lostProtectionText(
   const routes = httpRoutes.of(spec);
   if (routes === undefined) return undefined;
   const name = spec.annotations?.name;
+  // Whether this change gives the service its first route on Skep's proxy.
   const isFirst = before?.sites === undefined;
   const isRouted = (view: View) => servicesBy(view, "trait", "traefik").length > 0;
   if (![spec, before].some((each) => each && hasTraefikLabels(each)) && !(isFirst && views.some(isRouted)))
@@ -59,15 +60,17 @@ function lostProtectionText(
   const restrictions = traefikRestrictions({
     routes,
     own: isFirst && before ? [spec, before] : [spec],
-    // A service with a site answers for its own routers.
+    // A service that already has a site is checked against its own Traefik routers, so those are left out here.
     others: present.filter((each) => each.sites === undefined),
     proxies: isFirst ? [...present, ...removedSpecs(views[0])] : [],
   });
   if (restrictions.length === 0) return undefined;
   const rows = views[0].table("protection");
+  // The guards (Skep's access rules, such as a password or an allowlist) that already cover each route.
   const held = routes.map((route) => guardsAt(rows, spec, route).map(({ guard }) => guard));
   const isSettled = (guard: SiteGuard): boolean =>
     guard.label.textIn(spec) !== undefined || held.every((guards) => guards.includes(guard));
+  // A restriction is lost unless its matching guard is settled. If it matches no particular guard, any guard will do.
   const lost = restrictions
     .map((each) => ({ ...each, guards: siteGuards.filter(({ key }) => key === (each.guard ?? key)) }))
     .filter(({ guards }) => !guards.some(isSettled));

@@ -38,6 +38,7 @@ export function withRollout(tx: Transaction, before: Service, after: Service): S
   if (after.updateStatus === undefined) checkUnnamedVolumes(tx, before.id, specOf(tx, before), specOf(tx, after));
   const stable = stableRevisionFor(tx, before, after);
   const status = before.updateStatus;
+  // This update has no canaries. It ends those that wait, and keeps a user's pause only if it replaces no task.
   if (stable === undefined && status?.canary) return withoutNote(after, "canary");
   if (stable === undefined) {
     const staysPaused = status?.isPausedByUser && after.updateStatus === undefined && !changesTasks(tx, before, after);
@@ -52,6 +53,7 @@ export function withRollout(tx: Transaction, before: Service, after: Service): S
       "InvalidArgument",
       `canaries cannot test this update, because ${blocker}: make this change in an update without the label ${canaryCount.name}`,
     );
+  // The canaries begin, or start over with other tasks. Otherwise the waiting ones stay, as after a change of scale.
   if (status?.canary === undefined || changesTasks(tx, before, after))
     return withoutNote({ ...kept, updateStatus: canariesStarting }, "canary");
   const isAsBefore = status.isPausedByUser || after.revision === before.revision;
@@ -75,9 +77,11 @@ const canariesStarting: UpdateStatus = {
 function stableRevisionFor(view: View, before: Service, after: Service): number | undefined {
   const spec = specOf(view, after);
   if (canaryCount.of(spec) === undefined) return undefined;
-  // An update is refused instead, but a rotation must not give a retained volume a second writer either.
+  // No canaries for a service that has not started yet (staged), or whose retained anonymous volume allows only one
+  // writer. A user's update of the latter is refused elsewhere, but a secret's rotation gets here.
   if (isStaged(before) || retainsForOneWriter(spec)) return undefined;
   const waiting = stableRevisionOf(before);
+  // Canaries are already waiting. They go on unless the new spec returns to what the stable tasks run.
   if (waiting !== undefined) {
     const stable = revisionOf(view, before.id, waiting).spec;
     return replacesAllTasks(stable, spec) || !deepEqual(stable.task?.placement, spec.task?.placement)

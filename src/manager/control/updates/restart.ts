@@ -26,8 +26,9 @@ export function restartService(tx: Transaction, service: Service, isInPlace = fa
   if (refusal) throw new SwarmError("FailedPrecondition", refusal);
   const spec = specOf(tx, service);
   const task = spec.task && { ...spec.task, forceUpdate: nextForceUpdate(spec.task.forceUpdate) };
+  // A start-first update needs a second container, so it cannot restart the existing one.
   const isRestart = isInPlace || effectiveUpdateConfig(spec, false).order !== UpdateOrder.START_FIRST;
-  // The same spec needs no trial.
+  // The spec is the same apart from `forceUpdate`, so it needs no canaries.
   putSpec(tx, service, spec, { ...spec, task }, undefined, { hasCanaries: false, isRestart });
 }
 
@@ -47,6 +48,7 @@ function refusalOf(view: View, service: Service): string | undefined {
 function hasOpenChange(view: View, service: Service): boolean {
   const { id, updateStatus } = service;
   if (updateStatus?.canary) return true;
+  // The last good revision; undefined once the current revision has worked.
   const good = fallbackRevisionOf(service);
   if (good === undefined || !(isUpdating(service) || updateStatus?.state === UpdateState.PAUSED)) return false;
   if (isMinor(releaseChanges(revisionOf(view, id, good).spec, specOf(view, service)))) return false;

@@ -87,6 +87,7 @@ export function updateService(
 ): void {
   const service = tx.table("service").get(id);
   if (service === undefined) throw new SwarmError("NotFound", `service ${id} not found`);
+  // The spec as clients see it, with the labels of the access rules that are in force.
   const current = heldSpecOf(tx, service);
   if (service.oneOffOf)
     throw new SwarmError(
@@ -97,6 +98,7 @@ export function updateService(
   checkVersion(service, version);
   if (options.rollback) return rollBack(tx, withOverlap(tx, service, options.data), wallTime(options.nowMs));
   const isDeploy = options.hasFileReplicas === true;
+  // An automatic deploy keeps a manual scale, and a scale may detach a sidecar from the source of its `volumes_from`.
   const { spec: scaled, scaledFrom } = withManualScale(tx, service, current, requested, isDeploy);
   const asked = withPairing(tx, scaled, current, isDeploy);
   checkServiceLimits(asked, current);
@@ -111,7 +113,7 @@ export function updateService(
   const completed = withRegistryAuth(tx, service, resolved, options);
   const spec = withCheckedEndpoint(tx, id, completed, options.nowMs, current);
   checkFixedAddresses(tx, id, spec, current);
-  // A service is sent once in a deploy.
+  // A deploy sends each service once. If this one has changed since the deploy began, this update is not part of it.
   const deploySince = service.specVersion > (options.deploySince ?? 0) ? undefined : options.deploySince;
   recordRoutes(tx, { serviceId: id, before: current, after: spec, deploySince, source: options.source });
   recordDirectories(tx, { before: current, after: spec, searched: options.data?.searched }, options.nowMs);
@@ -132,7 +134,10 @@ export function updateService(
   recordSpec(tx, { before: service.isPlaceholder ? undefined : current, after: spec }, options.nowMs);
 }
 
-/** Lets the update of this transaction start first, if the validator allows it. */
+/**
+ * Lets the update of this transaction start new tasks before the old ones stop, if the check of its data has found that
+ * the tasks only read their directories.
+ */
 export function withOverlap(tx: Transaction, service: Service, data: DataValidation | undefined): Service {
   return { ...service, onlyReadVersion: data?.mayOverlap ? tx.version + 1 : undefined };
 }
@@ -159,12 +164,15 @@ export function putSpec(
   { hasCanaries = true, isRestart = false, isRequested = false } = {},
 ): void {
   const stored = revisionOf(tx, service.id, service.revision).spec;
+  // Fill in the stored fields that no client sends. An autoscaled service keeps its stored number of replicas.
   const whole = withTaskSocket(keepingStoredReplicas(withPin(asked, stored), stored), stored);
   const spec = isRequested ? withStrictPorts(tx, whole, stored, isRestart) : whole;
   checkReplacementsCanStart(tx, service, spec);
   const autoscaledReplicas = hasDerivedReplicas(spec) ? service.autoscaledReplicas : undefined;
   const restarts = restartsAfter(service, stored, spec, isRestart);
   const touched = { ...service, ...restarts, specVersion: tx.version + 1, updateStatus, autoscaledReplicas };
+  // Stores the row, after deciding on canaries, letting a running update continue, and replacing revoked secrets in the
+  // revisions that a failure would return to.
   const put = (row: Service): void => {
     const rolling = withRunningUpdate(tx, service, hasCanaries ? withRollout(tx, service, row) : row);
     tx.put("service", withSafeFallbacks(tx, rolling, stored));
@@ -179,7 +187,10 @@ export function putSpec(
   put(withLastGood(tx, service, revised));
 }
 
-/** The range of `ForceUpdate` that only restarts have covered. Other clients may set the token to any value. */
+/**
+ * The range of `ForceUpdate` values that only restarts have gone through. Tasks within it may reuse each other's
+ * containers. Any other change of the value clears the range, because other clients may set it to anything.
+ */
 function restartsAfter(
   { restartedFrom, restartedTo }: Service,
   before: ServiceSpec,
@@ -197,6 +208,7 @@ function restartsAfter(
 }
 
 function rollBack(tx: Transaction, service: Service, now: WallTime): void {
+  // The user's deploy has just failed before it changed this service, so there is nothing to undo yet.
   if (staysOnRollback(tx, service, tx.author, millis(now))) {
     // This counts as a change, so the next rollback goes further.
     // The status of a manual rollback may be what holds the stack.

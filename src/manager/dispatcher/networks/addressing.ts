@@ -24,8 +24,10 @@ export function addressingOf(view: View, before: Node, node: Node, seen?: string
   const seenAddr = seenAddrOf(seen, own.addresses, hasMoved, known);
   const innerAddr = known?.innerAddr ?? freeInnerAddress(view);
   const next = { ...node, addressing: { innerAddr, seenAddr, isAliased: !hasMoved && known?.isAliased === true } };
-  // The search costs a walk over all nodes, so a node at rest in a private network skips it.
+  // The search walks all nodes. So a node skips it unless it is new, has moved, was Down, or may have peers outside its
+  // private network.
   const mayHaveTwin = !known || hasMoved || before.status?.state === NodeState.DOWN || isExposed(next);
+  // A node is also aliased if its address is IPv6, or lies in the range that is reserved for inner addresses.
   const lacksOwnIpv4 = dataPathAddr.includes(":") || isInnerAddress(dataPathAddr);
   const isAliased = lacksOwnIpv4 || (mayHaveTwin && hasTwin(view, next));
   const addressing = { innerAddr, seenAddr, isAliased };

@@ -101,6 +101,7 @@ function meshRow(view: View, service: Service, networkId: string): NetworkRow | 
   );
   const kept = keepsClientAddress(specOf(view, service)) && { keepsClientAddress: true };
   const sticky = internalPorts && httpSticky.of(specOf(view, service)) === "true" && { isSticky: true };
+  // During a migration, the ports get only their firewall rules while Docker's swarm still has their sockets.
   const sockets = state === "rules" && { hasNoSockets: true };
   return {
     row: {
@@ -165,7 +166,7 @@ function endpointOf(view: View, address: Address): NetworkEndpoint | undefined {
   };
 }
 
-/** A task's names. Canaries share one while they serve, which every agent answers with all its addresses. */
+/** A task's DNS names. Serving canaries also share a canary name, which resolves to all their addresses. */
 function namesOf(task: Task, spec: ServiceSpec, node: Node, networkId: string): readonly string[] {
   const own = containerNames(task, spec, node);
   if (roleOf(task) !== "canary" || !isServing(task)) return own;
@@ -234,6 +235,7 @@ function trafficSettingsOf(
   // Other services keep their last task, so that their names resolve.
   const isOut = node.status?.isShuttingDown || isResuming(view, node, task);
   const mayStillServe = isOut ? !isSite : node.status?.hasInterruptedTasks;
+  // A fallback gets connections only when no task of the service is SERVING.
   const isFallback = isServing(task)
     ? mayStillServe && !isIncompletePod(view, task)
     : isUnready(task) && servesUnhealthy(spec.task?.container) && !isSite;
@@ -243,6 +245,9 @@ function trafficSettingsOf(
   };
 }
 
+/**
+ * The ports that the task's sites are routed to, and the published ports that have another target in its older spec.
+ */
 function routesOf(
   view: View,
   { networkId, endedAt }: Address,

@@ -31,7 +31,7 @@ import {
 import { needsRules, withRules } from "./ruled-sites.ts";
 
 export interface ProxyConfig {
-  /** The sites without their rules. No node gets them. */
+  /** The sites before access rules and other settings are attached. Only the next rebuild reads them, and no node. */
   readonly routed: ReadonlyMap<string, ProxySite>;
   readonly sites: ReadonlyMap<string, ProxySite>;
   readonly certificates: ReadonlyMap<string, ProxyCertificate>;
@@ -63,7 +63,8 @@ export function proxyConfigOf(view: View, before: ProxyConfig): ProxyConfig {
     const former = ({ path, service }: ServiceClaim) => {
       const route = before.routed.get(name)?.routes.find((each) => each.path === path);
       awaitsPort ||= route !== undefined && route.serviceId !== service.id;
-      // Another service may have lost its rules, and never had those of the claim.
+      // If the route passes to another service and either has rules, such as a password, it is dropped instead: the old
+      // service may have lost its rules, and never had those of the new one.
       const isRuled = needsRules(siteRulesOf(view, service)) || needsRules(before.rules.get(route?.serviceId ?? ""));
       return isRuled && route?.serviceId !== service.id ? undefined : route;
     };
@@ -98,6 +99,7 @@ function canaryShareOf(view: View, service: Service): number {
   return canaryWeight.of(specOf(view, service)) ?? canary.wanted / (canary.wanted + Math.max(total, 1));
 }
 
+/** Whether the proxy forwards ACME challenges to the application, because Skep needs none for this site. */
 function passesChallenges(view: View, { name, isTls, secret }: Site): boolean {
   return !isTls || secret !== undefined || !needsChallenges(view, name);
 }
@@ -125,6 +127,7 @@ function retriesGets(view: View, service: Service): boolean {
   return label ? label === "true" : !awaitsSafeguards(view.cluster);
 }
 
+/** Returns `before` if it is equal, so that an unchanged part keeps its identity. */
 function kept<T>(value: T, before: T | undefined): T {
   return before !== undefined && deepEqual(value, before) ? before : value;
 }

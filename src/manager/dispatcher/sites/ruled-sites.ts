@@ -12,6 +12,8 @@ import { guardsText, type SitePart, sitePartsOf, sitePayloadOf, siteRulesOf, typ
 export function withRules(view: View, routed: ReadonlyMap<string, ProxySite>) {
   const rows = view.table("protection");
   const byService = new Map<string, Map<string, ProxyRules>>();
+  // A part is a path of a site with one set of access rules. A service's first set of rules is stored under its own ID,
+  // and each different set under an alias.
   const rulesOf = (part: SitePart<ProxyRoute>): ProxyRules => {
     const { serviceId, path } = part.route;
     const own = ownRulesOf(view, serviceId);
@@ -29,9 +31,11 @@ export function withRules(view: View, routed: ReadonlyMap<string, ProxySite>) {
   const sites = [...all].flatMap(([name, parts]): ProxySite | [] => {
     const site = routed.get(name) ?? routed.get(wildcardOver(name));
     if (site === undefined || site.redirectTo !== "") return site ?? [];
+    // A path is closed, not served, if one of its access rules lacks something that it needs to work.
     const paths = parts.flatMap(({ path, lacking }) => (lacking.length > 0 ? path : []));
     const served = parts.flatMap((part) => (part.lacking.length > 0 ? [] : { ...part, rules: rulesOf(part) }));
     const isInMaintenance = [name, site.name].some((id) => rows.get(id)?.isInMaintenance);
+    // A sealed site is sent in a form in which an older proxy, which would ignore the rules, finds no routes.
     const isSealed = isInMaintenance || paths.length > 0 || served.some(({ rules }) => needsRules(rules));
     return {
       ...site,

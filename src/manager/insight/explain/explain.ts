@@ -40,7 +40,7 @@ import { waitsOf } from "./waits.ts";
 export function explain(view: View, input: string, nowMs: number): Explanation {
   const service = findService(view, input);
   const spec = specOf(view, service);
-  // The tasks of earlier runs say nothing about the present run of a job.
+  // The tasks of earlier runs say nothing about the present run of a job. A stopped service has no tasks to explain.
   const tasks = [...view.table("task").by("service", service.id)].filter(
     (task) => !isStopped(service) && (!isJob(spec) || (task.jobIteration ?? 0) === (service.jobStatus?.iteration ?? 0)),
   );
@@ -65,6 +65,7 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
     ...failures.filter(({ Recovered }) => !Recovered),
     ...(FailedTask ? [FailedTask] : []),
   ]);
+  // A task that is still starting, and may be migrating its data.
   const start = dataStartOf(view, service, nowMs);
   const isOutdated = isJob(spec) && failures.length > 0 && !isJobInEffect(view, service);
   const recreate = recreateCommand(spec, failures);

@@ -28,6 +28,7 @@ function hasEndedByItself(task: Task): boolean {
   const state = stateOf(task);
   // An unhealthy canary is told to stop, and keeps its error.
   if (state === TaskState.SHUTDOWN) return Boolean(task.status?.err);
+  // That leaves COMPLETE, FAILED and REJECTED.
   return isTerminal(state) && state < TaskState.REMOVE;
 }
 
@@ -38,6 +39,7 @@ function isOfFailedUpdate({ updateStatus: status, revision, lastRevision }: Serv
       return status.failed > 0 && task.revision === revision && statusAtMs(task) >= millis(status.startedAt);
     case UpdateState.ROLLBACK_STARTED:
     case UpdateState.ROLLBACK_COMPLETED:
+      // The service is back on an older revision, so the failed update is its newest one, `lastRevision`.
       return task.revision === lastRevision && lastRevision !== revision;
     default:
       return false;

@@ -52,18 +52,20 @@ export function failuresOf(view: View, service: Service, bySlot: Iterable<readon
 function failureOf(view: View, service: Service, tasks: readonly Task[], nowMs: number): ExplainedFailure | undefined {
   // A job's slot is done once any of its attempts has completed.
   if (tasks.some((task) => task.jobIteration !== undefined && stateOf(task) === TaskState.COMPLETE)) return undefined;
+  // A job's only attempt that was stopped, or whose node was given up, counts as a failure too.
   const isCutShort = (task: Task): boolean =>
     task.jobIteration !== undefined && wasCutShort(task, taskSpecOf(view, task));
   const ended = [...currentFailures(service, tasks, nowMs), ...tasks.filter(isCutShort)];
   const last = ended.at(-1);
   if (last === undefined) return undefined;
   const next = tasks.find((task) => isActive(task) && !isTerminal(stateOf(task)));
+  // The failure is over if the next task has recovered. Without a next task, it is over unless the slot is stuck on it.
   const isPast = next
     ? hasRecovered(next, last, nowMs)
     : !isNewest(last, tasks, nowMs) || hasLostSlot(view, service, last);
   if (isPast) return undefined;
   if (tasks.some((task) => hasOutlived(task, last, nowMs))) return undefined;
-  // A task that ended while it was delayed is replaced when its own delay is over.
+  // The task that stands for the next attempt. One that ended during its restart delay is replaced when that is over.
   const pending =
     next ?? tasks.find((task) => isWanted(task) && mayRestart(serviceRestartPolicy(taskSpecOf(view, task)), task));
   const notBeforeMs = pending && stateOf(pending) !== TaskState.RUNNING ? millis(pending.restart?.notBefore) : 0;

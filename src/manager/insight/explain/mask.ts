@@ -14,6 +14,7 @@ export function maskSecrets(
   if (lines.length === 0) return lines;
   const partsOf = (line: string, length: number): readonly string[] =>
     Array.from({ length: Math.min(searchedMax, line.length - length + 1) }, (_, at) => line.slice(at, at + length));
+  // First find the pieces of secrets that occur at all, by looking each up among the output's substrings of its length.
   const partsByLength = new Map<number, ReadonlySet<string>>();
   const found = new Set<string>();
   for (const piece of piecesOf(secrets)) {
@@ -49,6 +50,7 @@ function* piecesOf(secrets: Iterable<string>): Generator<string> {
       }
 }
 
+/** The text after the first `=` or `:`, without quotes or a trailing comma: `"key": "abc",` gives `abc`. */
 function valueIn(line: string): string {
   return line
     .slice(line.search(/[=:]/) + 1)

@@ -57,9 +57,11 @@ export function waitsOf(view: View, service: Service, tasks: readonly Task[], no
   let examined = 0;
   const waits = groups.slice(0, waitsMax).map((group) => {
     const base = explainGroup(view, service, group);
+    // Set if the tasks wait for a volume. Its home is the node that has its data.
     const data = group.stage === "scheduler" && group.tasks[0] ? dataWaitIn(view, group.tasks[0], nowMs) : undefined;
     if (data !== undefined) hints.push(...dataHelp(view, data, nowMs));
-    // Other nodes do not matter to a task that waits for its home.
+    // Other nodes do not matter to a task that waits for its home. The home itself is checked only if it is unfit for
+    // the task.
     const home = data && view.table("node").get(view.table("volume").get(data.volume)?.home ?? "");
     if (data !== undefined && (home === undefined || !isUnfit(data))) return { ...base, DataCause: data.cause };
     if (group.stage !== "scheduler" || examined >= examinedMax) return base;
@@ -81,7 +83,10 @@ export function waitsOf(view: View, service: Service, tasks: readonly Task[], no
   };
 }
 
-/** The wait of deferred replacements. The replacements have no rows yet, so one wait stands for all of them. */
+/**
+ * The wait of the replacements that are deferred because most nodes fell silent at once. They have no rows yet, so one
+ * wait stands for all of them.
+ */
 function deferredWait(view: View, service: Service, tasks: readonly Task[]): ExplainedWait {
   const sinceMs = tasks.reduce((first, { outage }) => Math.min(first, millis(outage?.startedAt)), Infinity);
   const group = { stage: "restart", reason: deferredReason, untilMs: undefined, sinceMs, tasks } as const;

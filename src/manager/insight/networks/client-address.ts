@@ -23,6 +23,7 @@ const notKept = "The client IP address is not preserved";
 /** Says in whole sentences which address the tasks see. Undefined: the service keeps no client's address. */
 export function explainClientAddress(view: View, spec: ServiceSpec, tasks: readonly Task[]): string | undefined {
   if (!keepsClientAddress(spec)) return undefined;
+  // With strict ports, a client whose address cannot be preserved gets a placeholder instead of a local address.
   const isStrict = strictPortsOf(spec).length > 0;
   const blocked = blockedPortsWarning(view, spec);
   if (blocked) return blocked;
@@ -33,8 +34,10 @@ export function explainClientAddress(view: View, spec: ServiceSpec, tasks: reado
     return "The label skep.client-address has no effect, because this service publishes no port through the routing mesh.";
   }
   const networks = spec.task?.networks.flatMap(({ target }) => view.table("network").get(target) ?? []) ?? [];
+  // A network without a spec is local to each node, such as a bridge network.
   const local = networks.find((network) => !network.spec);
   if (local) return `${notKept}, because replies could leave through the ${local.driver} network ${local.name}.`;
+  // The network that gives the tasks their default route, through which their replies leave.
   const [route = ingress] = networks.toSorted((a, b) => byDefaultRoute(candidateOf(a), candidateOf(b)));
   if (route.spec?.internal) return `${notKept}, because internal networks give the tasks no route to the client.`;
   const members = [...view.table("address").by("network", ingress.id)].flatMap(({ owner }) =>
@@ -74,7 +77,10 @@ function candidateOf({ name, spec, allocation }: Network) {
   return { name, internal: spec?.internal ?? false, subnet6: allocation?.subnet6 };
 }
 
-/** `h1, h2 and 7 more`, or "" if no node that is up has a legacy bridge for the network. */
+/**
+ * `h1, h2 and 7 more`, or "" if no node that is up has a legacy bridge for the network. An earlier Skep version made
+ * such a bridge, on which the host itself is the gateway, so replies bypass the load balancer.
+ */
 function legacyNodes(view: View, nodeIds: readonly string[], network: Network): string {
   const isLegacy = (node: Node): boolean => node.status?.state !== NodeState.DOWN && hasLegacyBridge(node, network.id);
   const nodes = [...new Set(nodeIds)].flatMap((id) => view.table("node").get(id) ?? []);

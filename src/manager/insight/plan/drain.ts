@@ -34,7 +34,9 @@ export async function planNode(
   const { view } = control;
   const { id, spec } = control.nodes.dryRun(request.node, request.spec).node;
   const drained = spec?.availability === NodeAvailability.DRAIN ? [...view.table("task").by("node", id)] : [];
-  // Without the flag, a task stays with a directory that it holds, as it would with a home.
+  // A home is the node to which Skep ties a volume or directory. The directories of these tasks get one in the draft,
+  // so that the plan covers them. Unless the request sets `movesDirectories`, that applies only to a task that holds a
+  // directory, because it stays with that directory as it would with a home.
   const tasks = drained.filter((task) => spec?.movesDirectories ?? heldDirectoryOf(view, task));
   const adopted = await findUnhomedDirectories(view, volumes, tasks);
   const { draft } = control.nodes.dryRun(request.node, request.spec);
@@ -104,6 +106,7 @@ function planDrainedService(
   { data, ...where }: { readonly nodes: NodeSet; readonly nowMs: number; readonly data: DataPlanner },
 ): DrainedService {
   const spec = specOf(view, service);
+  // A global service's task (slot 0) gets no replacement, and nor does that of a job that runs at most once.
   const ends = (task: Task): boolean => task.slot === 0 || isOnlyAttempt(task, taskSpecOf(view, task));
   const stopped = tasks.filter(ends);
   const moved = data.move(

@@ -60,6 +60,8 @@ export function* planPlacements(
   const startFirst = order === UpdateOrder.START_FIRST;
   // Under start-first, the new tasks need capacity beside the old ones, for as many slots as change at a time.
   const crowded = startFirst ? placeSurgeTasks(draft, change, nodes, nowMs).filter(isUnplaced) : [];
+  // If the user asked for start-first, the update waits for capacity. If that is only the default, an old task stops
+  // first.
   const blockedSurge = isDefaultOrder ? [] : crowded;
   const leaving = [...diff.removed, ...replaced].map(({ id }) => id);
   const placements = place(draft, tried, { nodes, leaving, nowMs });

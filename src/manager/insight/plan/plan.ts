@@ -107,14 +107,17 @@ export function* planChange(
     ? yield* planPlacements(draft, { service, spec, diff }, { nodes, nowMs, facts, isBrief })
     : noPlacements;
   const isUpdate = previous !== undefined && !request.options.rollback;
+  // The files in anonymous volumes that the update would lose.
   const Losses = isUpdate ? unnamedLosses(before, specOf(before, previous), spec).map(findingText) : [];
   const Notes = plannedNotes(draft, service, nowMs);
+  // The specs as clients see them, with the labels of the access rules that are in force.
   const from = previous && heldSpecOf(before, previous);
   const to = heldSpecOf(draft, service, spec);
   const { annotations } = to;
   const final =
     annotations && request.finalLabels ? { ...to, annotations: { ...annotations, labels: request.finalLabels } } : to;
-  // The control API has not seen the final labels, and a later change of the same deploy may have a router for this
+  // Refuse a first route that loses a restriction which it had behind Traefik. That is checked here because the control
+  // API has not seen the final labels, and a later change of the same deploy may have a Traefik router for this
   // service.
   const getsSites =
     spec.sites !== undefined || final.annotations?.labels[httpRoutes.name] !== annotations?.labels[httpRoutes.name];

@@ -56,7 +56,10 @@ function diffSlotTasks(
   return { added, removed, replaced, counts: countsOf([...slots.values()], { added, removed, replaced }, replicas) };
 }
 
-/** One task for each slot. A wanted task is preferred, then a running task. */
+/**
+ * One task for each slot: preferably one that is not stranded on a Down node, then the newest revision, then the
+ * furthest state.
+ */
 function slotsOf(tasks: readonly Task[]): ReadonlyMap<string, Task> {
   const slots = new Map<string, Task>();
   for (const task of tasks) {

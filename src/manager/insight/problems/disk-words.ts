@@ -22,7 +22,7 @@ export interface DiskWords {
   readonly remedies: ProblemReport["remedies"];
 }
 
-/** `cause` names the disk's directory. */
+/** `cause` is the problem's text, which names the disk by its directory. Of several such disks, the fullest counts. */
 export function diskWords(node: Node, swarm: SwarmFacts, cause: string): DiskWords {
   const { disks = [], measured } = swarm.diskContentsOf?.(node.id) ?? {};
   const named = disks.filter((disk) => cause.includes(`${diskDirectoryText(disk)} `));
@@ -36,6 +36,7 @@ export function diskWords(node: Node, swarm: SwarmFacts, cause: string): DiskWor
   const amount = (value: number): string => (key === "files" ? value.toLocaleString("en-US") : sizeText(value));
   const list = largest.map((each) => `${titleOf(each)} (${each.isPartial ? "over " : ""}${amount(each[key])})`);
   const [first] = largest;
+  // The largest user is blamed only if it takes at least as much as what nothing explains.
   const suspect = first && first[key] >= unexplained ? first : undefined;
   const known = first ? [`${key === "files" ? "Most files" : "Largest users"}: ${list.join(", ")}.`] : [];
   const rest = `Unexplained: ${amount(unexplained)}${key === "files" ? " files" : ""}.`;
@@ -44,7 +45,7 @@ export function diskWords(node: Node, swarm: SwarmFacts, cause: string): DiskWor
   const search = `'du -xh${key === "files" ? " --inodes" : ""} -d 3 DIRECTORY' on ${nodeName(node)}, for the mount point that 'df ${shellQuote(disk.path)}' shows`;
   const [step = search, ...more] = suspect ? stepsFor(suspect, node, swarm) : [];
   const prune = isPrunable ? [`'skep volume prune --node ${nodeName(node)}'`] : [];
-  // The webhook shows only the first.
+  // The webhook shows only the first remedy. If a volume is the suspect, a prune comes first.
   const [head = look, ...tail] = suspect?.kind === "volume" ? [...prune, step, ...more] : [step, ...more, ...prune];
   return {
     fill,
@@ -81,7 +82,7 @@ function titleOf({ kind, name }: DiskUser): string {
   return escapeControls(titles[kind as DiskUserKind] ?? kind);
 }
 
-/** None of these deletes anything. */
+/** The next steps for what fills the disk. None of them deletes anything. */
 function stepsFor({ kind, name, container }: DiskUser, node: Node, { view }: SwarmFacts): readonly string[] {
   const host = nodeName(node);
   const isMovable = view.table("volume").get(name)?.home === node.id && view.table("node").size > 1;

@@ -31,12 +31,14 @@ export function blockOf(task: Task, { view, nowMs }: SwarmFacts): "room" | "data
   if (hasJustStopped) return undefined;
   const cause = dataWaitIn(view, task, nowMs)?.cause;
   if (cause === undefined) return "room";
+  // These waits for a volume are temporary, as while the nodes are asked for it or while it is being moved.
   const endsByItself = cause === "asking" || cause === "moving" || cause === "unavailable";
   return endsByItself ? undefined : "data";
 }
 
 /** A wait with a known end, such as a restart delay, is intended. */
 export function isLate(task: Task, { view, nowMs }: SwarmFacts): boolean {
+  // `health` is set only if the task is unhealthy or cannot be probed, which are problems of their own.
   if (task.status?.container?.health) return false;
   const { sinceMs, untilMs = 0, reason } = waitCauseOf(view, task);
   if (Math.abs(nowMs - sinceMs) <= graceMsOf(view, task, reason) || untilMs > nowMs) return false;

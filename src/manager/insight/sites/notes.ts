@@ -43,7 +43,8 @@ export function closedRouteOf(view: View, service: Service, nowMs: number): Clos
       if (closed === undefined || ageMs < tellAfterMs) return [];
       const { ports, listening, isTlsOnly } = closed;
       const isOverdue = ageMs >= timeoutMs + (rollsBack ? tellAfterMs : 0);
-      // slow-starts.ts describes the tasks that may only be slow.
+      // slow-starts.ts describes the tasks that may only be slow: those that may be migrating their data, and those
+      // that are within their timeout without `evidence` that the port is wrong.
       if (mayBeMigrating || (!isOverdue && evidence === undefined)) return [];
       const remedy =
         listening.length > 0 ? closedPortRemedy(ports, listening) : "The program is not listening on any port yet.";
@@ -73,6 +74,8 @@ export function siteForecast(draft: View, service: Service): Note | undefined {
   const moved = (httpRedirectPaths.of(spec) ?? []).map(({ from, to }) => `The path ${from} redirects to ${to}.`);
   const secure = new Set(claims.flatMap(({ name, isPlain }) => (isPlain || spec.sites?.certificate ? [] : name)));
   const names = [...new Set([...secure].map((name) => issuedNameOf(draft, name)))];
+  // A name may be served by a wildcard certificate. Those that are missing are ordered, and existing wildcards are
+  // shared.
   const ordered = names.filter((name) => certificateFor(draft, { name }) === undefined);
   const shared = names.filter((name) => !secure.has(name) && !ordered.includes(name));
   const orders = [

@@ -32,12 +32,15 @@ const causeMax = 400;
 
 /** `context` has the new spec. `slots`: the slots of the old tasks, in order. */
 export function decideCanaries(context: ServiceContext, status: UpdateStatus, slots: readonly Slot[]): UpdateResult {
+  // `cause` is set once a canary has failed.
   if (status.cause !== undefined) return { steps: [rollBack(context, status.cause)], requeueAfterMs: undefined };
   const canaries = slots.flatMap(({ tasks }) => readSlot(tasks).canary ?? []);
+  // The slots that could take a canary: a second task, with the new spec, that runs beside the old one.
   const free = slots.filter(
     (slot) => !readSlot(slot.tasks).canary && mayUpdate(context, slot) && mayOverlap(context, slot.tasks),
   );
   const wanted = Math.min(canaryCount.of(context.spec) ?? 0, canaries.length + free.length);
+  // A dirty task does not have the new spec. Running canaries sort first, so any surplus is taken from the others.
   const current = canaries
     .filter((task) => !isTaskDirty(context, task))
     .sort((a, b) => Number(isRunning(b)) - Number(isRunning(a)));
@@ -48,6 +51,7 @@ export function decideCanaries(context: ServiceContext, status: UpdateStatus, sl
       .slice(0, missing)
       .map((slot) => beginCanary(context, slot)),
   ];
+  // The slots that the update has to replace once the canaries are promoted.
   const total = slots.filter(({ replica }) => replica.every((task) => isTaskDirty(context, task))).length;
   const running = current.slice(0, wanted).filter(isRunning);
   const { step, requeueAfterMs } = evaluate(context, { ...status, total }, wanted, running);
@@ -100,6 +104,7 @@ function evaluate(context: ServiceContext, status: UpdateStatus, wanted: number,
   const asName = `${run} alongside the old tasks, as ${canaryName(name)}.`;
   const needsTraffic = canaryTraffic.of(context.spec) !== "optional";
   const trafficNote = needsTraffic ? trafficNoteOf(context.service) : undefined;
+  // Without a time for automatic promotion, the update pauses after `monitor`, and waits for a user.
   if (promoteAfterMs === undefined) {
     if (leftMs > 0) return write({ ...updating, message: run }, trafficNote, leftMs);
     const note = canaryNote("waiting", "awaiting-promotion", `${asName} The update is waiting for manual promotion.`);

@@ -19,6 +19,8 @@ export function reconcileAllNodes(context: ServiceContext, slots: Slots, mayGrow
   const live = new Set(slots.live.map(({ nodeId }) => nodeId));
   const dead = new Map(slots.dead.map(({ nodeId, tasks }) => [nodeId, tasks]));
   for (const node of context.nodes()) {
+    // A node's eligibility is "wanted" if it should get a task, and "none" if it may have none. Any other node, such as
+    // a paused one, keeps its task but gets no new one.
     if (mayGrow && !live.has(node.id) && nodeEligibility(context, node) === "wanted")
       steps.push(create(context, node.id, dead.get(node.id) ?? []));
   }
@@ -87,12 +89,14 @@ function create(context: ServiceContext, nodeId: string, others: readonly Task[]
  */
 function missedUpdate(context: ServiceContext, slot: Slot): boolean {
   const hasUpdateEnded = context.service.updateStatus !== undefined && !hasUpdate(context.service);
+  // A sidecar (`followsOwner`) is exempt, because its tasks follow those of its owner.
   if (!hasUpdateEnded || context.group?.followsOwner) return false;
   const wasSilent = slot.replica.some(({ outage }) => outage);
   if (wasSilent && !isJob(context.spec)) return false;
   return isOutdated(context, slot);
 }
 
+/** Whether none of the slot's tasks has the service's current spec. */
 function isOutdated(context: ServiceContext, slot: Slot): boolean {
   return slot.replica.every((task) => isTaskDirty(context, task));
 }

@@ -37,7 +37,10 @@ export function queueGroupOfVolume(view: View, queue: WorkQueue, volume: Volume)
   queueMembers(view, queue, service, [volume.home]);
 }
 
-/** Only a group that is on several nodes can have a member that must follow. */
+/**
+ * A group is a set of services that must share a node. Its tasks are queued only if they, their data and the group's
+ * node are on several nodes, because only then may a member have to follow the others.
+ */
 function queueMembers(view: View, queue: WorkQueue, service: Service | undefined, homes: readonly string[] = []): void {
   if (service === undefined || !isGrouped(view, specOf(view, service))) return;
   const members = groupMembersOf(view, service.id);
@@ -55,13 +58,16 @@ export function queueGroupOfTask(
   task: Task,
   previous: Task | undefined,
 ): void {
+  // The task's `volumes_from` needs a container of that service, which may have to run again.
   if (task.status?.awaitedServiceId) queue.addService(task.status.awaitedServiceId);
+  // For a deleted task, the caller passes its last row as both arguments.
   const isDeleted = task === previous;
   const isSame =
     previous &&
     stateOf(task) === stateOf(previous) &&
     task.desiredState === previous.desiredState &&
     roleOf(task) === roleOf(previous);
+  // `fitsElsewhere`: a sidecar does not fit beside its owner, but both would fit on another node.
   const needsMove = task.wait?.fitsElsewhere !== previous?.wait?.fitsElsewhere;
   if (isSame && !isDeleted && !needsMove) return;
   for (const sidecar of sidecarsNaming(view, service.name)) {
@@ -70,6 +76,7 @@ export function queueGroupOfTask(
     // The pod that goes may be the only one with the sidecar's current spec.
     if (!isLive(task) || hasUpdate(sidecar)) queue.addRecount(sidecar.id);
   }
+  // Members on other nodes may follow once the scheduler has placed this task for its group, and it is prepared.
   if (!needsMove && (task.groupEpoch === undefined || stateOf(task) < TaskState.READY)) return;
   for (const member of groupMembersOf(view, service.id))
     for (const other of memberTasksOf(view, member, task.slot))

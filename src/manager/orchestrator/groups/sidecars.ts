@@ -24,6 +24,7 @@ const apartRecheckMs = 5_000;
 export function superviseSlot(context: ServiceContext, slot: SlotId, tasks: readonly Task[]): SuperviseResult {
   const { group, service } = context;
   if (group?.followsOwner && activityOf(service).hasTasks) return superviseSidecars(context, slot, tasks);
+  // A member of a group whose task has finished runs again if another member's `volumes_from` needs its container.
   const last = group && !tasks.some(isWanted) ? tasks.toSorted(youngestFirst)[0] : undefined;
   const isEmptySlot = last?.desiredState === TaskState.SHUTDOWN;
   if (isEmptySlot && activityOf(service).startsTasks && group?.isMissed(last))
@@ -50,6 +51,7 @@ function superviseSidecars(context: ServiceContext, slot: SlotId, tasks: readonl
   const all = context.group?.ownerTasks(slot) ?? [];
   const isPlaced = (task: Task): boolean => isOnNode(task) || Boolean(context.isDryRun);
   const owners = all.filter((task) => isLive(task) && isPlaced(task) && mayRunBeside(context, task));
+  // The sidecar's tasks are removed with their owner's slot, as in a scale-down. Otherwise they stay as history.
   const isSlotGone = all.every(({ desiredState }) => desiredState >= TaskState.REMOVE);
   const orphans = tasks.filter(({ ownerTaskId }) => !owners.some(({ id }) => id === ownerTaskId));
   const steps = orphans.map(isSlotGone ? removeStep : stopStep);
@@ -63,6 +65,7 @@ function superviseSidecars(context: ServiceContext, slot: SlotId, tasks: readonl
     steps.push(...result.steps);
     if (result.requeueAfterMs !== undefined) waits.push(result.requeueAfterMs);
     const left = tasksAfter(own, result.steps.flat());
+    // A sidecar that has finished for good still fills its slot, and gets no new task.
     const lacksSidecar = !left.some(isWanted) && !slotOfTasks(pod, slot, left);
     if (lacksSidecar && !isUnreachable(context, ownerTask)) steps.push(create(pod, slot, [...earlier, ...left], tasks));
   }

@@ -24,6 +24,7 @@ export function* runJob(
   limits: JobLimits,
   mayGrow = true,
 ): Iterable<Step> {
+  // A scheduled job has no tasks to run until its next run begins.
   if (isBetweenRuns(context.service)) return;
   const counts = countJobSlots(context, tasks);
   const open = Math.max(0, limits.totalCompletions - counts.finished);

@@ -23,14 +23,18 @@ import { type RuleDecision, stop, wait } from "./rule-decision.ts";
 export function decideCanary(context: ServiceContext, task: Task, slot: readonly Task[]): RuleDecision {
   // The context with the canaries' own revision. `context.canary` is unset once they are promoted or rolled back.
   const next = context.canary ?? context;
+  // The canary is obsolete: it has an outdated spec, its update was rolled back, or its service starts no tasks.
   if (isTaskDirty(next, task) || wasRolledBack(context) || !activityOf(context.service).startsTasks) return stop(task);
+  // The slot may no longer run two tasks at once, as when both would write to the same volume.
   if (!mayOverlap(next, slot)) return stop(task);
   const state = stateOf(task);
   if (context.canary === undefined) {
-    // The ordinary update then replaces the slot, on a node that the old task's clients reach.
+    // The canaries are promoted. One that has ended, or that a client node of the old task cannot reach, is stopped
+    // instead. The ordinary update then replaces the slot, on a node that those clients reach.
     const isCutOff = readSlot(slot).replicas.some((old) => context.losesVisitor(task, old));
     return isTerminal(state) || isCutOff ? stop(task) : promote(task, slot);
   }
+  // The loss of its node is not the canary's fault, so it does not count as a failure.
   if (state === TaskState.ORPHANED || endedInOutage(task)) return stop(task);
   if (isTerminal(state)) return fail(task, `canary ${slotName(next, task)} ended: ${endText(task)}`);
   const node = next.node(task.nodeId);

@@ -20,7 +20,10 @@ import type { RuleDecision } from "./rule-decision.ts";
 /** How long a drain waits for replacements to run, if the node sets no other time. */
 const drainTimeoutDefaultMs = 10 * 60_000;
 
-/** `slot`: all tasks of the task's slot. The task's node is being drained. */
+/**
+ * `slot`: all tasks of the task's slot. The task's node is being drained. "begin" creates a candidate while the task
+ * keeps running. "replace" stops the task now, and creates a replacement unless the slot has one.
+ */
 export function decideDrain(context: ServiceContext, task: Task, slot: readonly Task[]): RuleDecision {
   if (needsDirectory(context, task)) {
     const isPrepared = slot.some((other) => other.id !== task.id && isLive(other) && stateOf(other) >= TaskState.READY);
@@ -36,6 +39,7 @@ export function decideDrain(context: ServiceContext, task: Task, slot: readonly 
   const isFromThisDrain = (other: Task): boolean => isDraining(node) && createdAtMs(other) >= sinceMs;
   const isEndedTry = (other: Task): boolean =>
     isFromThisDrain(other) && !isGivenUp(context, other, slot) && wasRealTry(other);
+  // The candidates that are under way, or were tried during this drain. A new one begins only if there are none.
   const tried = younger.filter((other) => isWanted(other) || isEndedTry(other));
   const timeout = node?.spec?.drainTimeout;
   const timeoutMs = timeout === undefined ? drainTimeoutDefaultMs : millis(timeout);
@@ -43,6 +47,7 @@ export function decideDrain(context: ServiceContext, task: Task, slot: readonly 
   const fromMs = sinceMs > 0 ? sinceMs : Math.min(...tried.map(createdAtMs));
   const requeueAfterMs = remainingMs(fromMs + timeoutMs, context.nowMs, timeoutMs);
   if (requeueAfterMs > 0) return { kind: "wait", requeueAfterMs };
+  // The timeout is over, but the task stays until another node has the files that it reads.
   if (context.awaitsCopy(task)) return { kind: "wait" };
   const name = node?.description?.hostname || task.nodeId;
   const cause = isDraining(node) ? `node ${name} is drained` : `its group has left node ${name}`;
@@ -59,6 +64,7 @@ export function decideDrain(context: ServiceContext, task: Task, slot: readonly 
 function isReplacedFirst(context: ServiceContext, task: Task, slot: readonly Task[]): boolean {
   const runs = stateOf(task) === TaskState.RUNNING && task.desiredState === TaskState.RUNNING;
   if (!runs || replicasOf(context.spec) === undefined) return false;
+  // In a plan's dry run no node prepares a candidate, so a stop-first task stops at once.
   return !context.isDryRun || startsFirst(context, slot);
 }
 

@@ -49,9 +49,12 @@ import { type RuleDecision, stop } from "./rule-decision.ts";
 export function revisionFor(context: ServiceContext, slot: readonly Task[]): number {
   const { revision, lastGoodRevision = revision } = context.service;
   if (!isHalted(context)) return revision;
+  // A dirty task has an older spec than the service. The update has not touched the slot if its youngest task is dirty,
+  // not counting new tasks that never started.
   const last = ownTasks(slot).find((task) => isTaskDirty(context, task) || !hasNeverStarted(task));
   const isUntouched = last !== undefined && isTaskDirty(context, last);
   const wanted = givesUp(context, slot) ? lastGoodRevision : isUntouched ? last.revision : revision;
+  // An older revision is used only if it can still run, with its networks, secrets and data.
   return wanted === revision || context.canRun(wanted, last?.slot ?? 0) ? wanted : revision;
 }
 
@@ -80,23 +83,26 @@ export function hasTooManyFailures({ service, spec }: ServiceContext): boolean {
 export function isHalted(context: ServiceContext): boolean {
   const { service, spec } = context;
   if (fallbackRevisionOf(service) === undefined || !hasUpdate(service)) return false;
+  // While canaries wait, the old tasks keep their revision anyway. A stopped or staged service starts no task at all.
   if (service.updateStatus?.canary || !activityOf(service).startsTasks) return false;
   if (!isUpdating(service)) return true;
   const { failureAction } = effectiveUpdateConfig(spec, isRollingBack(service));
   return failureAction !== UpdateFailureAction.CONTINUE && hasTooManyFailures(context);
 }
 
+/** Whether the slot abandons the new revision, and returns to the last good one. */
 function givesUp(context: ServiceContext, slot: readonly Task[]): boolean {
   const { state, isPausedByUser } = context.service.updateStatus ?? {};
   const isRollback = isRollingBack(context.service) || state === UpdateState.ROLLBACK_PAUSED;
   if (!startsFirst(context, slot, isRollback) && !isRollbackWithheld(context)) {
-    // The candidate has not started, and the old task still runs.
+    // A stop-first slot gives up only while its new task has not started, and the old task still runs.
     return (
       !isPausedByUser &&
       readSlot(slot).replicas.length > 1 &&
       slot.some((task) => isOld(context, task) && isReady(task))
     );
   }
+  // The youngest task of the new revision that shows whether it works decides.
   for (const task of ownTasks(slot)) {
     const worked = isTaskDirty(context, task) ? undefined : hasWorked(context, task, slot);
     if (worked !== undefined) return !worked;
@@ -112,7 +118,10 @@ function isRollbackWithheld(context: ServiceContext): boolean {
   return rollsBackOnFailure(service, spec) && context.rollbackBlocker() !== undefined;
 }
 
-/** Whether the task has outlived `monitor`, or has taken over its slot and still runs. Undefined: it shows nothing. */
+/**
+ * What the task shows about the new revision. True: it has taken over its slot and runs, has outlived `monitor`, or has
+ * completed as it should. False: it ended early by itself. Undefined: nothing, as while an old task is still live.
+ */
 function hasWorked(context: ServiceContext, task: Task, slot: readonly Task[]): boolean | undefined {
   const { service, spec } = context;
   const hasOld = slot.some((other) => isOld(context, other));

@@ -22,7 +22,10 @@ import {
   type View,
 } from "../../../store/index.ts";
 
-/** Whether all that the revision names still exists, and its constraints allow the homes of the slot's data. */
+/**
+ * Whether the revision's networks, secrets and configs still exist, and its constraints allow the nodes that have the
+ * slot's data (the homes of its volumes).
+ */
 export function canRun(view: View, service: Service, revision: number, slot: number): boolean {
   const serviceId = service.id;
   const { spec } = revisionOf(view, serviceId, revision);
@@ -39,7 +42,10 @@ export function canRun(view: View, service: Service, revision: number, slot: num
   );
 }
 
-/** Whether only the old task keeps its candidate off its node. False while another task of the service is stopping. */
+/**
+ * Whether the new task (`candidate`) fits on the old task's node only without the old task and its sidecars. False
+ * while another task of the service is stopping, because that is about to free capacity.
+ */
 export function needsRoomOf(view: View, candidate: Task, old: Task): boolean {
   const node = view.table("node").get(old.nodeId);
   if (node === undefined) return false;

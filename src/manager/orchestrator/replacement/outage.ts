@@ -37,14 +37,21 @@ import {
 import { isSlotStartFirst } from "./order.ts";
 import { type RuleDecision, stop, wait } from "./rule-decision.ts";
 
-/** For a wanted task that is cut off and has not ended. `slot`: all tasks of its slot. */
+/**
+ * For a task that should run, is cut off and has not ended. `slot`: all tasks of its slot. "begin" creates a
+ * replacement and keeps the task. "replace" tells the task to stop now, and creates a replacement unless the slot has
+ * one.
+ */
 export function decideOutage(context: ServiceContext, task: Task, slot: readonly Task[]): RuleDecision {
   const others = otherWanted(context, task, slot);
   const isStranded = roleOf(task) === "stranded";
   const replace = { kind: "replace" } as const;
   if (others.some((other) => hasStarted(context, other))) return isStranded ? stop(task) : replace;
+  // A task is not worth keeping if it was never allowed to start, or its node was removed or said that it was leaving.
+  // Nor is a global service's task on a node that may no longer have one.
   if (!mayOutlastOutage(context, task)) return replace;
   if (others.some((other) => mayOutlastOutage(context, other) && isFurther(other, task))) return replace;
+  // The task belongs to a job that runs at most once.
   const isLost = isLastAttempt(context, task);
   const outage = { startedAt: context.now, endedAt: undefined, ...(isLost && { isLost }) };
   const node = context.node(task.nodeId);
@@ -77,6 +84,7 @@ export function endOutage(context: ServiceContext, slot: readonly Task[]): Step 
   const isReplaced = others.some((other) => hasStarted(context, other) || hasLostHome(context, task));
   if (!isComplete && isReplaced) return [...end, ...stopStep(task)];
   const keepsReplacement = isReplacedAnyway(context, task, slot);
+  // The replacement stays only if it would be needed anyway, and has the current spec (is not dirty).
   const unneeded = others.filter((other) => !keepsReplacement || isTaskDirty(context, other));
   // A stopped replacement would be the slot's youngest task, and would hide how the kept task ends. So it is removed.
   // Only an attempt of a job stays, because it may have done a part of the work.

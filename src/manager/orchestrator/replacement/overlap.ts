@@ -50,10 +50,12 @@ export function decideOverlap(context: ServiceContext, _task: Task, slot: readon
   const competitors = competitorsIn(context, slot);
   const live = competitors.filter(isLive);
   const keep = (kept: Task): RuleDecision => stop(...competitors.filter((task) => task !== kept));
-  // A paused update makes old tasks too, such as the candidate of a drain that has ended.
+  // A dirty task has an older spec than the service. A paused update makes such tasks too, as for a drain that has
+  // since ended. Then no task of the current spec will come, so one of them must be chosen.
   const areAllOld = isHalted(context) && live.every((task) => isTaskDirty(context, task) && mayStay(context, task));
   const mustChoose = () => areAllOld || !isSlotStartFirst(context, slot);
   if (live.length > 1 && mustChoose()) return keep(live.reduce((best, task) => preferredTask(context, best, task)));
+  // A ready task of the current spec takes over, unless it must leave its node or a failed update has given it up.
   const ready = live.find(
     (task) => isReady(task) && isCurrentAndMayStay(context, task) && !isGivenUp(context, task, slot),
   );
@@ -97,6 +99,7 @@ function preferredTask(context: ServiceContext, a: Task, b: Task): Task {
   return lead > 0 ? a : b;
 }
 
+/** Whether the task has the current spec, and need not leave its node for a drain or to follow its group. */
 function isCurrentAndMayStay(context: ServiceContext, task: Task): boolean {
   return !isTaskDirty(context, task) && mayStay(context, task);
 }

@@ -38,11 +38,14 @@ export function pace(context: ServiceContext, slots: readonly Slot[], returnMs: 
   const deferred = slots.filter(deferredIn);
   if (deferred.length === 0) return { steps: [], requeueAfterMs: undefined };
   let requeueAfterMs = doublingMs;
+  // Whether a wait is over. If it is not, this also schedules the next decision for its end.
   const isOver = (sinceMs: number, waitMs: number): boolean => {
     const leftMs = remainingMs(sinceMs + waitMs, context.nowMs, waitMs);
     if (leftMs > 0) requeueAfterMs = Math.min(requeueAfterMs, leftMs);
     return leftMs === 0;
   };
+  // `recent` counts the replacements of the last `doublingMs`, and `settled` the other reachable tasks. Each settled
+  // task allows one recent replacement, so the service at most doubles in that time.
   let settled = 0;
   let recent = 0;
   for (const { replica } of slots) {

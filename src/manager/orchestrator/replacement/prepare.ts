@@ -31,6 +31,7 @@ export interface Handover {
 /** The task of a stop-first slot that must be replaced, and that runs until its candidate is prepared. */
 export function outgoingIn(context: ServiceContext, slot: readonly Task[]): Task | undefined {
   if (context.isDryRun || isJob(context.spec)) return undefined;
+  // A dirty task has an older spec than the service. A task may not stay on a drained node, or away from its group.
   const mustBeReplaced = (task: Task): boolean => isTaskDirty(context, task) || !mayStay(context, task);
   const old = slot.find((task) => isServing(task) && !isUnreachable(context, task) && mustBeReplaced(task));
   return old && !isSlotStartFirst(context, slot) ? old : undefined;
@@ -80,10 +81,12 @@ function waitsForUpdater(context: ServiceContext, handover: Handover): boolean {
 function awaitCandidate(context: ServiceContext, handover: Handover): RuleDecision | undefined {
   const { old, candidate } = handover;
   if (isUnreachable(context, candidate)) return wait;
+  // The old task stays on its drained node until another node has the files that it reads.
   if (lacksNode(candidate) && context.awaitsCopy(old)) return wait;
   // No update goes on without addresses. A drain does, and frees an address.
   const isUnaddressed = candidate.wait?.stage === WaitStage.ALLOCATOR && !mayStay(context, old);
   const needsOldResources = lacksNode(candidate) || isUnaddressed;
+  // The only writer of a bind-mounted directory never stops early, because no other node may have that directory.
   if (needsOldResources && !needsDirectory(context, old)) return awaitPull(context, handover);
   // A restore point that cannot be taken stops no running task either.
   return stateOf(candidate) === TaskState.READY && candidate.startHold !== "preparing" ? undefined : wait;

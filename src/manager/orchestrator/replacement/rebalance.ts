@@ -11,7 +11,7 @@ import { type RuleDecision, stop, wait } from "./rule-decision.ts";
 /** A change in another slot does not concern this slot, so a wait for the other replicas looks again after this time. */
 const recheckMs = 1_000;
 
-/** Whether the task runs, and a rebalance has made a candidate for it or asks for one. */
+/** Whether the task runs, and a rebalance has made a candidate (its replacement on another node) or asks for one. */
 export function isRebalanced(context: ServiceContext, task: Task, slot: readonly Task[]): boolean {
   if (stateOf(task) !== TaskState.RUNNING) return false;
   if (candidateFor(task, slot) !== undefined) return true;
@@ -24,11 +24,15 @@ export function decideRebalance(context: ServiceContext, old: Task, slot: readon
   const request = requestOf(context);
   const candidate = candidateFor(old, slot);
   if (candidate === undefined) return request ? begin(context, request, slot) : wait;
+  // The request was withdrawn, so the candidate is removed and the old task stays.
   if (request?.taskId !== candidate.id) return { kind: "wait", step: removeStep(candidate) };
   if (candidate.nodeId !== request.toNodeId || isUnreachable(context, candidate)) return wait;
   // The candidate runs or, under stop-first, has its container.
   if (stateOf(candidate) !== candidate.desiredState) return wait;
+  // A node whose clients use the old task cannot reach the candidate's node.
   if (context.losesVisitor(candidate, old)) return stop(candidate);
+  // Under stop-first, the old task stops only while all other replicas run. Under start-first, it stops once the
+  // candidate has run for `monitor`.
   if (candidate.desiredState === TaskState.READY)
     return context.runsOtherSlots(old.slot) ? stop(old) : { kind: "wait", requeueAfterMs: recheckMs };
   const requeueAfterMs = context.waitLeftMs(candidate, effectiveUpdateConfig(context.spec, false).monitorMs);

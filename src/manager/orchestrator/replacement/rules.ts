@@ -106,8 +106,11 @@ export function beginUpdate(context: ServiceContext, slot: Slot): Step {
   // An earlier update may have left two tasks. Only one stays, so that the slot never runs three.
   const wanted = slot.replica.filter(isWanted).sort(youngestFirst);
   const runs = wanted.filter((task) => stateOf(task) === TaskState.RUNNING);
+  // Prefer a healthy task that may stay on its node, and has no failures behind it.
   const running = runs.find((task) => isReady(task) && mayStay(context, task) && !task.earlierFailures) ?? runs[0];
   const isStartFirst = startsFirst(context, slot.tasks, isRollingBack(context.service));
+  // Start-first keeps one old task, even one that is still starting, except in a rollback. Stop-first keeps only a
+  // serving task, and only until the new one is prepared.
   const first = running ?? (isRollingBack(context.service) ? undefined : wanted[0]);
   const kept = isStartFirst ? first : running && outgoingIn(context, [running]);
   const stops = slot.replica.filter((task) => task !== kept).flatMap(stopStep);
@@ -220,6 +223,7 @@ function create(task: Task, of: string, cause: ReplacementCause): Step {
   return [{ kind: "create", task: asReplacement(task, { of, cause }) }];
 }
 
+/** The restart history of the replacement. It starts afresh if the replacement has another revision. */
 function recordFor(context: ServiceContext, old: Task, slot: readonly Task[]): RestartRecord {
   return old.revision === revisionFor(context, slot) ? recordAfterReplacement(old) : freshRecord(old.id);
 }

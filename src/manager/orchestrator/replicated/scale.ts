@@ -32,9 +32,11 @@ export function scale(context: ServiceContext, slots: Slots, replicas: number, m
 /** The slots to remove. Slots with data of their own go from the top, so that a new deployment finds the same data. */
 function slotsToRemove(context: ServiceContext, live: readonly Slot[], replicas: number): readonly Slot[] {
   if (replicas > 0 && hasSlotData(context.spec)) return live.slice(replicas);
+  // If all slots name the same volume, the slot on the node with its data is never removed.
   const atHome = replicas > 0 ? context.keptSlot() : undefined;
   const others = live.filter(({ slot }) => slot !== atHome);
-  // Slots on silent nodes go first, because nobody knows whether their tasks run.
+  // Slots on silent nodes go first, because nobody knows whether their tasks run. The index is negative, so the slice
+  // takes at most the surplus from the end.
   const silent = others.filter(deferredIn).slice(replicas - live.length);
   const known = others.filter((slot) => !deferredIn(slot));
   if (silent.length === live.length - replicas) return silent;
@@ -93,7 +95,10 @@ function* scaleUp(context: ServiceContext, slots: Slots, missing: number): Itera
   yield* removeDeadSlots(slots, reused);
 }
 
-/** Yields new slot numbers. A staged service first gets those with required nodes, which may have their own data. */
+/**
+ * Yields new slot numbers. A staged service, which a migration from Docker's swarm has prepared but not started, first
+ * gets the slots that are tied to a node, because they may have their own data.
+ */
 function* nextNumbers({ service }: ServiceContext, { live, dead }: Slots): Iterable<number> {
   // After a stop, the same slots return to their nodes.
   const wasStopped = (task: Task): boolean => task.stopReason === stopReason && task.desiredState < TaskState.REMOVE;

@@ -23,7 +23,10 @@ import { type SlotId, type SlotRef, slotOf } from "../slot-ref.ts";
 
 /** A slot that counts as a replica. In a global service it is the slot of a node. */
 export interface Slot extends SlotId {
-  /** The tasks that make it count: its wanted tasks, its deferred task, or the one that finished for good. */
+  /**
+   * The tasks that make it count: those that should run (wanted), else one on a Down node whose replacement is
+   * deferred, else the one that finished for good.
+   */
   readonly replica: readonly Task[];
   /** All its tasks, with its history and its canary. */
   readonly tasks: readonly Task[];
@@ -95,11 +98,13 @@ function replicaOf(context: ServiceContext, members: readonly Task[]): readonly 
   // Scaling must not fill a slot whose replacement is deferred.
   const deferred = members.find((task) => isDeferred(task) && !isFromEarlierIteration(context, task));
   if (deferred) return [deferred];
+  // During a rollback, a slot whose task has finished for good counts as empty, so that it gets a new task.
   if (isRollingBack(context.service)) return [];
   // Tasks that are to be removed do not count. Otherwise scaling up again would find the slot finished.
   const youngest = tasks
     .filter((task) => task.desiredState < TaskState.REMOVE)
     .reduce<Task | undefined>(younger, undefined);
+  // The same goes for a task whose revision a failed update has given up.
   if (youngest === undefined || isGivenUp(context, youngest, members)) return [];
   return isPermanentlyFinished(context, youngest) ? [youngest] : [];
 }

@@ -163,7 +163,10 @@ function handleProgress(context: ServiceContext, task: Task, slot: readonly Task
   return task.desiredState === TaskState.READY ? handleDelayed(context, task, slot) : monitorTask(context, task);
 }
 
-/** Whether a staged service's task has started or has an old spec. It is replaced without a rolling update. */
+/**
+ * Whether a staged service's task has started or has an old spec (is dirty). It is replaced without a rolling update. A
+ * staged service is prepared by a migration but not started, so its tasks must stay at READY.
+ */
 function mustBePreparedAgain(context: ServiceContext, task: Task): boolean {
   // A sidecar whose owner does not serve yet gets its new spec at once.
   if (context.ownerTask && stateOf(context.ownerTask) < TaskState.RUNNING)
@@ -213,8 +216,11 @@ function handleExit(context: ServiceContext, task: Task, slot: readonly Task[]):
 
 /** Starts a delayed task once its delay is over and no other task of its slot still stops. */
 function handleDelayed(context: ServiceContext, task: Task, slot: readonly Task[]): Decision {
+  // The old task still writes a bind-mounted directory on its drained node, and two writers must not overlap.
   if (slot.some((other) => needsDirectory(context, other))) return { step: [] };
+  // The service is staged, or this is a sidecar whose owner is still delayed.
   if (targetState(context) === TaskState.READY) return { step: [] };
+  // In a stop-first replacement the old task still runs, so this one is only watched until it is prepared.
   const handover = handoverIn(context, slot);
   if (handover) return isPrepared(context, handover) ? { step: [] } : monitorTask(context, task, true);
   const stopping = mayHurry(context, task, slot) ? [] : slot.filter((other) => isStopping(context, other));
@@ -222,6 +228,7 @@ function handleDelayed(context: ServiceContext, task: Task, slot: readonly Task[
   const waits = stopping.map((other) => context.waitLeftMs(other, stopTimeoutMs(context.specOfTask(other), other)));
   const waitMs = Math.max(remainingDelayMs(context, task.restart), ...waits);
   if (waitMs > 0) return { step: [], requeueAfterMs: waitMs };
+  // Beside a task on a silent node, this one waits for its own node first, in case the scheduler chooses that same one.
   if (stateOf(task) < TaskState.ASSIGNED && delaysUnplaced(context, slot)) return monitorTask(context, task, true);
   return { step: [{ kind: "desire", taskId: task.id, desired: targetState(context) }] };
 }

@@ -52,8 +52,10 @@ const siteRecheckMs = 5_000;
  */
 export function overdueInMs(context: ServiceContext, task: Task, isUnplaced = false): number | undefined {
   if (!isUpdating(context.service) || !isCreatedByUpdate(context, task) || isOverdue(task)) return undefined;
+  // A task that is kept although it is unhealthy is overdue at once, if it became so within the monitor period.
   if (isWanted(task) && context.readiness(task).kind === "unhealthy" && isMonitored(context, task)) return 0;
   const isDelayed = task.desiredState < TaskState.RUNNING && !isUnplaced;
+  // The task is prepared, and waits for a restore point of its data.
   const awaitsPoint = isStartHeld(task) && stateOf(task) === TaskState.READY;
   if (!isWanted(task) || isDelayed || awaitsPoint || stateOf(task) >= TaskState.RUNNING) return undefined;
   const siteMs = siteDeadlineOf(context, task);
@@ -74,6 +76,7 @@ function siteDeadlineOf(context: ServiceContext, task: Task): number | undefined
   const { service, spec } = context;
   if (spec.sites === undefined || service.updateStatus?.canary || !rollsBackOnFailure(service, spec)) return undefined;
   const lacksNode = stateOf(task) === TaskState.PENDING && fitsNoNode(task.wait?.reason);
+  // `closedPorts`: the task runs, but does not listen on the port of its route. That is limited by its startup timeout.
   if (!lacksNode) return task.status?.container?.closedPorts && startOf(context, task)?.timeoutMs;
   // Under start-first the wait began while the old task still had the capacity.
   return effectiveUpdateConfig(spec, false, updatesReaders(service)).order === UpdateOrder.STOP_FIRST &&
@@ -82,7 +85,9 @@ function siteDeadlineOf(context: ServiceContext, task: Task): number | undefined
     : undefined;
 }
 
-/** Whether it is monitored. A task that stays although it is unhealthy fails its update as long as its end would. */
+/**
+ * Whether the task's last status falls within the update's monitor period, in which its exit would fail the update too.
+ */
 function isMonitored(context: ServiceContext, task: Task): boolean {
   const since = task.restart?.runningSince;
   const { monitorMs } = effectiveUpdateConfig(context.spec, isRollingBack(context.service));

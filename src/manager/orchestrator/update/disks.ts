@@ -21,8 +21,9 @@ export function diskWaits(view: View, { id }: Service, spec: ServiceSpec): (task
     const node = view.table("node").get(task.nodeId);
     if (node === undefined || !hasDiskFault(node) || !isRunning(task)) return false;
     if (isGlobal(spec)) return true;
-    // The move replaces the task.
+    // The task's volume is about to move to another node, and that move replaces the task.
     if (volumesToMove(view, spec, task).length > 0) return false;
+    // The replacement needs data that is on this node, so it can run nowhere else.
     if (hasLocalMounts(spec) && boundVolumesOf(view, task).some(({ home }) => home === node.id)) return true;
     hasRoom ??= hasRoomForTask(view, id, spec);
     return !hasRoom;
@@ -30,7 +31,8 @@ export function diskWaits(view: View, { id }: Service, spec: ServiceSpec): (task
 }
 
 /**
- * Decides by the nodes' states, the constraints, the replicas for each node and host ports. Reservations do not count.
+ * Whether some node could take one more task. It goes by the nodes' states, the constraints, the maximum replicas per
+ * node and host ports. Reservations do not count.
  */
 function hasRoomForTask(view: View, serviceId: string, spec: ServiceSpec): boolean {
   const wanted = [...view.table("task").by("service", serviceId)].filter(isWanted);

@@ -25,6 +25,7 @@ export function failureStep(context: ServiceContext, slots: readonly SlotProgres
   const { failureAction } = effectiveUpdateConfig(context.spec, rollingBack);
   if (status === undefined) return undefined;
   const stopsForTasks = hasTooManyFailures(context) && failureAction !== UpdateFailureAction.CONTINUE;
+  // If a volume could not move to the node that the new spec needs, the update stops even with the action `continue`.
   const move = failedMove(context, slots);
   if (move === undefined && !stopsForTasks) return undefined;
   const why = move === undefined ? failureCauseText(context, slots) : `: ${move}`;
@@ -35,9 +36,10 @@ export function failureStep(context: ServiceContext, slots: readonly SlotProgres
   }
   const paused = `update paused${why}`;
   if (!rollsBackOnFailure(context.service, context.spec)) return pause(context, UpdateState.PAUSED, paused);
+  // If the service must not roll back by itself, the update pauses and says why.
   const blocker = context.rollbackBlocker();
   if (blocker) return pause(context, UpdateState.PAUSED, `${paused}; ${blocker}`);
-  // No task keeps the cause of a missed deadline, so the rollback keeps it.
+  // Skep's own texts begin with ": ". No task keeps such a cause, so the rollback's status keeps it.
   const cause = why.startsWith(": ") ? why.slice(2) : undefined;
   return rollBack(context, `update rolled back${why}`, cause);
 }

@@ -29,6 +29,7 @@ export function markCompleted(context: ServiceContext, slots: readonly SlotProgr
  */
 export function markRunning(context: ServiceContext, slots: readonly SlotProgress[]): Decision {
   const { service, spec } = context;
+  // There is something to mark only if the current revision has not worked yet, or a failed update has no good one.
   const isUnknown = service.lastGoodRevision === undefined && isPausedByFailure(service);
   if (!isUnknown && fallbackRevisionOf(service) === undefined) return { step: [] };
   const tasks = slots.flatMap(({ slot }) => slot.replica);

@@ -44,7 +44,10 @@ export interface UpdateProgress {
    * of `todoUp` (R-413).
    */
   readonly down: number;
-  /** Slots to change whose task is deferred. Its replacement gets the current spec, or the update waits for its node. */
+  /**
+   * Slots to change whose task is deferred: it is on a silent node after a mass failure, and has no replacement yet.
+   * The replacement gets the current spec, or the update waits for the node.
+   */
   readonly deferred: number;
   /** Slots not changed yet, with those under way. */
   readonly remaining: number;
@@ -150,10 +153,13 @@ export function updateProgressOf(context: ServiceContext, slots: readonly SlotPr
 function phaseOf(context: ServiceContext, slot: Slot): Phase {
   // The canary is about to be promoted or stopped.
   if (readSlot(slot.tasks).canary) return { kind: "busy" };
+  // A dirty task has an older spec than the service.
   if (slot.replica.every((task) => isTaskDirty(context, task))) return { kind: "todo", isDown: isDown(slot) };
+  // A handover is a stop-first replacement under way: the old task runs while the new one (the candidate) is prepared.
   const handover = handoverIn(context, slot.replica);
   const old = handover && isPrepared(context, handover) ? handover.old : undefined;
-  // A later try needs another turn. Otherwise many old tasks would stop when a missing image appears.
+  // A candidate that follows a failed one must wait for its turn again. Otherwise many old tasks would stop at once
+  // when a missing image appears.
   if (handover && old && isRetry(handover)) return { kind: "todo", isDown: false };
   // Even an overdue candidate takes up `parallelism`. Otherwise many old tasks would stop when addresses become free.
   if (handover && !isRetry(handover) && mayStay(context, handover.old)) return { kind: "preparing", outgoing: old };

@@ -104,6 +104,8 @@ function advance(context: ServiceContext, progress: UpdateProgress, slots: reado
  */
 function nextSlots(context: ServiceContext, progress: UpdateProgress): NextSlots {
   const { busy } = progress;
+  // `todoDown` are the slots to change in which nothing runs, and `todoUp` those with a running task. A slot whose
+  // volume must first move to another node is left out of both.
   const todoDown = progress.todoDown.filter((slot) => !waitsForMove(context, slot));
   // The owner's update replaces these sidecars anyway, and two updates at once would take twice as many pods down.
   const owner = context.group?.owner;
@@ -115,7 +117,10 @@ function nextSlots(context: ServiceContext, progress: UpdateProgress): NextSlots
   return withRunningSlots(context, nextDown, todoUp, free - nextDown.length - delayingSlots(context, progress));
 }
 
-/** The old tasks to stop now. Another slot may have gone down while their candidates were prepared (R-413). */
+/**
+ * The old tasks to stop now, under stop-first. Another slot may have gone down while their replacements were being
+ * prepared (R-413).
+ */
 function nextStops(context: ServiceContext, progress: UpdateProgress): readonly Task[] {
   const { parallelism } = effectiveUpdateConfig(context.spec, isRollingBack(context.service));
   if (parallelism === 0) return progress.outgoing;
@@ -123,7 +128,10 @@ function nextStops(context: ServiceContext, progress: UpdateProgress): readonly 
   return progress.outgoing.slice(0, Math.max(0, free));
 }
 
-/** The slots that are down. If failures can end the update, one of them per failure is ignored. */
+/**
+ * The number of slots that are down, and so use up `parallelism`. If failures can end the update, one slot per counted
+ * failure is ignored, because `max_failure_ratio` already limits those.
+ */
 function delayingSlots(context: ServiceContext, { down }: UpdateProgress): number {
   const { failureAction } = effectiveUpdateConfig(context.spec, isRollingBack(context.service));
   return Math.max(0, down - (failureAction === UpdateFailureAction.CONTINUE ? 0 : currentStatus(context).failed));

@@ -149,6 +149,7 @@ function globalProgress(context: ServiceContext, tasks: readonly Task[], open: r
     return { kind: "ended", result: { state: "lost", message: loss } };
   if (tasks.length === 0) return { kind: "stalled", result: { state: "failed", message: "no node could run it" } };
   const result = resultOf(context, open);
+  // A complete run names the eligible nodes that it left out because they were down.
   const down = unserved.filter((node) => isLost(node) && !isDraining(node) && context.fits(node)).map(nodeName);
   if (result.state !== "complete" || down.length === 0) return { kind: "ended", result };
   return { kind: "ended", result: { ...result, message: `it did not run on ${listSome(down, namesMax)} (down)` } };

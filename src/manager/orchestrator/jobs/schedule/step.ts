@@ -44,6 +44,7 @@ export function nextStep(job: ScheduledJob, inputs: StepInputs): ScheduledJob {
     const message = `it timed out after ${humanDuration(settings.timeoutMs).toLowerCase()}`;
     return endRun(job, { state: "timed-out", message }, inputs);
   }
+  // A queued run was due while another was running, and starts once that has ended.
   const queued = runIn(job, "queued");
   if (queued !== undefined && inputs.isDrill) {
     const firstMs = millis(queued.dueAt);
@@ -69,7 +70,8 @@ export function nextStepInMs({ schedule }: ScheduledJob, { run, settings, nowMs 
 function handleDue(job: ScheduledJob, dueMs: number, inputs: StepInputs): ScheduledJob {
   const { run, settings, nowMs } = inputs;
   const handled = handledUntil(job, inputs, dueMs);
-  // Only a correction of the clock brings back a time that has had its run. It neither runs again nor counts as omitted.
+  // `startedMs` is the first due time, from this one on, that has already had its run. Only a correction of the clock
+  // brings back such a time. It neither runs again nor counts as omitted.
   const startedMs = firstStartedFrom(job, dueMs);
   if (startedMs === dueMs) return handled;
   const omit = (state: "missed" | "skipped", untilMs: number, message: string): ScheduledJob => {
@@ -82,6 +84,7 @@ function handleDue(job: ScheduledJob, dueMs: number, inputs: StepInputs): Schedu
   if (nowMs - latestMs > settings.deadlineMs) return omit("missed", latestMs, cause);
   if (latestMs > dueMs) return omit("missed", lastDueUntil(settings, dueMs, latestMs - 1), cause);
   if (run === undefined) return startRun(handled, dueMs, inputs);
+  // A stalled run only waits for a restart or a node, so it gives way. The next step then starts the due run.
   if (run.progress.kind === "stalled") return endRun(job, run.progress.result, inputs);
   if (settings.overlap === "replace")
     return endRun(job, { state: "replaced", message: "the next run was due" }, inputs);
@@ -89,6 +92,7 @@ function handleDue(job: ScheduledJob, dueMs: number, inputs: StepInputs): Schedu
   return omit("skipped", dueMs, `run ${job.jobStatus?.iteration} had not finished`);
 }
 
+/** If the clock was set back far behind the handled times, the schedule continues from the present time. */
 function handleClockStep(job: ScheduledJob, inputs: StepInputs): ScheduledJob {
   const { settings, nowMs } = inputs;
   const behindMs = millis(job.schedule.handledUntil) - nowMs;
