@@ -232,7 +232,10 @@ export class Manager {
     return this.#directory.all();
   }
 
-  /** Why this manager's host must not start tasks that write data. Only a single manager waits for the backup target. */
+  /**
+   * Why this manager's host must not start tasks that write data. The swarm first checks that no other swarm, such as
+   * one restored from its backup, has claimed its backup target. Only a single manager waits for that check.
+   */
   dataHold(): ReturnType<typeof dataHoldOf> {
     const isStarting = this.#modules.clock.monotonic() - this.#startedMs < claimWaitMs;
     const isPending = this.#leaderRuntime?.claimCheck.isPending ?? isStarting;

@@ -52,6 +52,7 @@ export class Claims {
     while (clock.monotonic() < untilMs) {
       const rival = this.#rivalOf(peer, open);
       if (rival && (await this.#responds(peer.nodeId, signal))) return "duplicate";
+      // Yet another daemon may have opened a session during the wait. The next round tests that one.
       const hasNewRival = ![undefined, rival].includes(this.#rivalOf(peer, open));
       if (!hasNewRival && !this.#isTooEarly(peer, open)) return "granted";
       await sleep(clock, pollMs, signal);
@@ -59,7 +60,10 @@ export class Claims {
     return "undecided";
   }
 
-  /** The node's session, if another daemon has it. The address tells memory snapshots apart. */
+  /**
+   * The node's session, if another daemon has it. A clone from a memory snapshot has the same instance ID as the
+   * original, so the address is compared too.
+   */
   #rivalOf({ nodeId, address }: SessionPeer, { instanceId }: AgentOpen): Session | undefined {
     const session = this.#modules.sessionOf(nodeId);
     if (session === undefined || session.isOver) return undefined;
@@ -88,7 +92,10 @@ export class Claims {
   }
 }
 
-/** Compares only what the row has recorded. Without `addressing`, it lacks the origin of a node that advertises an address. */
+/**
+ * Whether the host uses an address that the node's row does not have. `origin` is where its connection came from. A row
+ * without `addressing` has recorded only the advertised address, so that is compared instead, if there is one.
+ */
 function hasMoved({ status, addressing, description }: Node, origin: string, open: AgentOpen): boolean {
   const { dataPathAddr, own } = description?.overlay ?? {};
   const known = [status?.addr, addressing?.seenAddr, dataPathAddr, ...(own?.addresses ?? [])];

@@ -21,6 +21,7 @@ export class ClockOffsets {
     if (!Number.isFinite(offsetMs)) return false;
     const node = this.#nodes.get(nodeId) ?? { offsetMs: undefined, candidate: undefined };
     this.#nodes.set(nodeId, node);
+    // A small offset counts as 0. Once a clock is skewed the threshold is halved, so that the result does not flap.
     const seenMs =
       Math.abs(offsetMs) < (node.offsetMs ? clockSkewMinMs / 2 : clockSkewMinMs) ? 0 : Math.round(offsetMs);
     if (node.offsetMs !== undefined && isSame(seenMs, node.offsetMs)) {

@@ -264,7 +264,7 @@ export class Dispatcher {
     this.#downCount.set(this.#down.size);
   }
 
-  /** A node learns from its session's state which copies it must protect, and when it no longer has to. */
+  /** A node learns from its session's state which copies of volumes it must protect, and when it no longer has to. */
   #noteCopies<Row>(
     { row, previous }: { readonly row?: Row | undefined; readonly previous?: Row | undefined },
     nodesOf: (row: Row) => readonly string[],
@@ -273,7 +273,10 @@ export class Dispatcher {
       for (const nodeId of each ? nodesOf(each) : []) this.#sessions.of(nodeId)?.touchState();
   }
 
-  /** The swarm's format level rose: nodes whose description was cut are written again. */
+  /**
+   * The swarm's format level rose, because all managers were upgraded. Node rows are written again, with the fields
+   * that had to be left out for older managers.
+   */
   #noteLevel(): void {
     for (const { id } of this.#modules.store.table("node").all()) this.#sessions.of(id)?.touchPrePulls();
     for (const nodeId of this.#rows.deferredNodeIds()) this.#dirtyNodes.add(nodeId);
@@ -295,12 +298,13 @@ export class Dispatcher {
     if (taskId !== undefined) this.#sessions.of(nodeId)?.touch(taskId);
   }
 
-  /** The node of an old task pulls the image of a candidate while that candidate lacks a node. */
+  /** While a replacement task (the candidate) finds no node, the old task's node pulls its image in advance. */
   #noteSuccessor(task: Task | undefined, previous: Task | undefined): void {
     const row = task ?? previous;
-    const became = (is: (task: Task) => boolean): boolean => (!!task && is(task)) !== (!!previous && is(previous));
-    const isCandidate = became(lacksNode);
-    if (row === undefined || !(isCandidate || became(isServing))) return;
+    // Whether the predicate's result has changed, in either direction.
+    const hasFlipped = (is: (task: Task) => boolean): boolean => (!!task && is(task)) !== (!!previous && is(previous));
+    const isCandidate = hasFlipped(lacksNode);
+    if (row === undefined || !(isCandidate || hasFlipped(isServing))) return;
     const slot = [...this.#modules.store.table("task").by("slot", slotKeyOf(row))];
     if (isCandidate || slot.some(lacksNode)) for (const { nodeId } of slot) this.#sessions.of(nodeId)?.touchPrePulls();
   }

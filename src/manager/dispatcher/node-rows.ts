@@ -58,6 +58,8 @@ export class NodeRows {
       this.#deferred.delete(nodeId);
       if (node === undefined) return { found: false };
       const status = this.#status(tx, node, this.#condition(nodeId), report);
+      // Fields that an older manager cannot read are left out. The full report is kept, to be written after the
+      // upgrade.
       const { description: readable } = asStored(tx, "node", { ...node, description: reported });
       if (reported && readable !== reported) this.#deferred.set(nodeId, { description: reported, seenAddr });
       const description = merged(node.description, readable);
@@ -87,6 +89,7 @@ export class NodeRows {
 
   #status(view: View, node: Node, condition: NodeCondition | undefined, { addr }: NodeReport): NodeStatus | undefined {
     const now = wallTime(this.#modules.clock.now());
+    // Each step adds one kind of fact, and returns the same object if that is nothing new. `isStale` relies on that.
     const evaluated = condition ? withCondition(node.status, condition, now) : node.status;
     const offsetMs = this.#modules.liveness.clocks.of(node.id);
     const timed = evaluated && offsetMs !== undefined ? withClockOffset(evaluated, offsetMs, now) : evaluated;

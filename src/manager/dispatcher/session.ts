@@ -81,7 +81,9 @@ export class Session implements Sender {
   #sentPrePulls: readonly PrePull[] = [];
   #isPrePullsTouched = true;
   #isSitesTouched = true;
+  /** Whether a route has passed to a service that has no load balancer port for the proxy yet. */
   #awaitsPort = false;
+  /** Set while the proxy switches a route. Network changes are held back while `isAwaited`, for at most `switchMs`. */
   #switching: { readonly timer: Timer; readonly isAwaited: boolean } | undefined;
   /** Whether it is this session's turn to send messages that can wait. */
   #hasSendPermit = false;
@@ -339,7 +341,8 @@ export class Session implements Sender {
   #sitesChange(): ManagerPayload | undefined {
     if (!this.#isSitesTouched) return undefined;
     const config = this.#context.sites.configFor(this.nodeId);
-    // Without that port, the proxy could only drop the route for a moment.
+    // The configuration is held back until the route's new service has its port, or the proxy would drop the route for
+    // a moment.
     this.#awaitsPort = config.awaitsPort ?? false;
     if (this.#awaitsPort) this.#followProxy();
     if (this.#awaitsPort && this.#switching?.isAwaited) return undefined;

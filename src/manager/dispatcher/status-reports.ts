@@ -93,10 +93,13 @@ export class StatusReports {
       for (const { taskId, status } of report.tasks) {
         if (status === undefined) continue;
         const stored = tx.table("task").get(taskId);
+        // The result is "accepted", or why the report is dropped. "same" means that the stored status already equals
+        // it.
         const answer = acceptStatus(stored, from.nodeId, withLateWrites(tx, stored, status), now);
         if (answer.kind === "accepted") tx.setStatus(taskId, answer.status);
         if (answer.kind === "accepted" || answer.why === "same") rememberAnonymousPaths(tx, taskId);
-        // An agent repeats its statuses in each session, which adopts the volumes of tasks from an earlier release.
+        // Record the task's anonymous volumes (`unnamed`). An agent repeats its statuses in each session, so this also
+        // picks up the volumes of running tasks that an earlier Skep version started.
         const isCurrent = answer.kind === "accepted" || (answer.why === "same" && stored && isServing(stored));
         const task = isCurrent && status.container?.unnamed && tx.table("task").get(taskId);
         if (task) recordUnnamedVolumes(tx, task, now);

@@ -117,6 +117,7 @@ export class TaskSet {
   /** False: the task's secrets and configs need another part. */
   #deliver(view: View, taskId: string): boolean {
     const task = view.table("task").get(taskId);
+    // Payloads are secrets and configs. An agent that knows the task has them, unless it reported `withoutPayloads`.
     const hasPayloads = (this.#agentVersions.get(taskId) ?? withoutPayloads) !== withoutPayloads;
     return hasPayloads || task === undefined || this.#deliveries.add(view, task, partBytesMax);
   }
@@ -128,11 +129,13 @@ export class TaskSet {
       return knownVersion === undefined ? { kind: "same" } : { kind: "remove" };
     }
     if (knownVersion === assignmentVersion(view, task)) return { kind: "same" };
+    // The request to stop is held back until the nodes' load balancers have dropped the task.
     if (knownVersion !== undefined && this.#isStopDelayed(task)) return { kind: "same" };
     if (knownVersion === undefined && isWanted(task) && !this.#isReady(task)) return { kind: "keep" };
     return { kind: "update", assignment: this.#withLogin(taskAssignment(view, task)) };
   }
 }
 
+/** `same`: there is nothing to send. `keep`: a new task is held back until the agent knows its networks. */
 type TaskDiff =
   { readonly kind: "same" | "keep" | "remove" } | { readonly kind: "update"; readonly assignment: TaskAssignment };

@@ -42,6 +42,8 @@ function expiredRuns(view: View, runs: ReturnType<ExecBroker["runs"]>): readonly
   for (const { id, silentMs } of runs) {
     const job = view.table("service").get(id);
     if (job === undefined) continue;
+    // A run with the lifetime `client` is removed when its client falls silent. Any other runs on without its client,
+    // and is removed once it has ended, except for the newest of those that are `kept`.
     const lifetime = oneOffLifetimeOf(specOf(view, job));
     const runsAlone =
       lifetime !== "client" &&

@@ -108,6 +108,10 @@ export class Relay implements ExecHandle {
     return this.#read();
   }
 
+  /**
+   * Passes on input that starts at byte `offset` of the command's input, and returns the total taken so far. Bytes are
+   * early if some before them are still missing. With `mayBeEarly` they wait for those; otherwise that is an error.
+   */
   async write(offset: number, bytes: Uint8Array, signal: AbortSignal, mayBeEarly = false): Promise<number> {
     const { clock } = this.#modules;
     const isEarly = (): boolean => offset > this.#inputBytes;
@@ -233,6 +237,7 @@ export class Relay implements ExecHandle {
     this.#inputMoved = Promise.withResolvers<void>();
   }
 
+  /** Queues a message for the node. */
   #order(order: ExecOrder["order"]): void {
     this.#orders.push({ order });
   }

@@ -54,7 +54,7 @@ interface OpenUpload {
 export class Intake implements ImageIntake {
   readonly #modules: IntakeModules;
   readonly #uploads = new Map<string, OpenUpload>();
-  /** `STACK DIGEST` of each finished upload, the oldest first. */
+  /** `STACK DIGEST` of each finished upload, the oldest first. An upload proves that the stack has the content. */
   readonly #proofs = new Set<string>();
 
   constructor(modules: IntakeModules) {
@@ -79,6 +79,7 @@ export class Intake implements ImageIntake {
     if (piece.offset === 0 && !this.#uploads.has(key)) this.#open(key, stack, upload);
     const { pieces, stored } = this.#touch(key);
     const written = pieces.write(piece, signal);
+    // If storing the blob fails, reject with that error instead of waiting for a write that nobody reads.
     return Promise.race([stored.then(() => written), written]);
   }
 
@@ -104,6 +105,7 @@ export class Intake implements ImageIntake {
     return describeImage({ repository, stack: uploader.stack }, configs, blobOf, (text) => blobs.digestOf(text));
   }
 
+  /** Reads project files that a deploy has uploaded. They are stored as an image, whose first blob is its config. */
   async readSentFiles(stack: string, imageId: string, { part, digest, readsIndex }: SentBlob): Promise<Bytes> {
     const image = this.#modules.store.table("image").get(imageId);
     const blob =
@@ -131,6 +133,8 @@ export class Intake implements ImageIntake {
     const { store, replica } = this.#modules;
     const files = await replica.blobs.list(digests);
     const asked = new Set(digests);
+    // Knowing a digest is not enough. The uploader must manage every stack (`manages("")`), have uploaded the blob, or
+    // manage a stack with an image that contains it.
     const own = new Set(digests.filter((digest) => manages("") || this.#proofs.has(`${stack} ${digest}`)));
     for (const image of own.size < asked.size ? store.table("image").all() : [])
       for (const { digest } of manages(image.stack) ? image.blobs : []) if (asked.has(digest)) own.add(digest);

@@ -61,6 +61,7 @@ export class ImageKeeper extends LeaderLoop<KeeperModules> {
     const { clock, store, log } = this.modules;
     const { nodeId } = manager;
     const nowMs = clock.monotonic();
+    // Usually a manager is asked only about the images that it is not known to hold, or that no majority holds yet.
     const isAll = nowMs - (this.#askedAllAtMs.get(nodeId) ?? Number.NEGATIVE_INFINITY) >= askAllMs;
     const ids = [...store.table("image").all()].flatMap(({ id, holders, isReady }) =>
       isAll || !isReady || !holders.includes(nodeId) ? id : [],
@@ -98,6 +99,7 @@ export class ImageKeeper extends LeaderLoop<KeeperModules> {
     const needed = neededImageIds(store);
     const surplus = surplusFilesOf([...store.table("image").all()], needed);
     const usersIn = new WeakMap<View, ReadonlySet<string>>([[store, needed]]);
+    // Notes since when an image has been unused. Undefined: that is long enough, so its row is deleted.
     const change = (image: Image, view: View): Image | undefined => {
       if (!usersIn.has(view)) usersIn.set(view, neededImageIds(view));
       return withUse(image, usersIn.get(view)?.has(image.id) === true, clock.now(), surplus.has(image.id));

@@ -27,6 +27,8 @@ export function replaceNowHint(node: string): string {
 /** Why the service's update stops no running task now; undefined if silent nodes do not delay it. */
 export function silenceBlocking(view: View, tasks: readonly Task[], nowMs: number): string | undefined {
   const delays = (task: Task): boolean => {
+    // A replica delays the update while its replacement is deferred. A global service's task (slot 0) gets no
+    // replacement, so it delays the update while its node is silent, up to the progress deadline.
     if (task.slot > 0 || !isWanted(task)) return isDeferred(task);
     const node = view.table("node").get(task.nodeId);
     return node !== undefined && isInMassFailure(node) && nowMs - sinceMs(node) < progressDeadlineMs;

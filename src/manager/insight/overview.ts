@@ -54,6 +54,7 @@ export class Overview {
     const { view, managerStatuses } = this.#control;
     const managers = managerStatuses.all();
     const managersText = JSON.stringify([...managers]);
+    // Any change in the managers' statuses makes all nodes count as changed.
     const nodeIds = new Set(managersText === this.#managers ? [] : this.#nodes.keys());
     this.#managers = managersText;
     const serviceIds = new Set<string>();
@@ -72,7 +73,8 @@ export class Overview {
       const row = service && this.#withSeverity("service", serviceOverview(view, service, nowMs));
       const StackState = this.#stackStates.get(row?.Stack);
       const Row = row && StackState ? { ...row, StackState } : row;
-      // The tasks of another service can break a rule.
+      // Explain the service again later if its explanation depends on the time, or if it has affinity rules, which the
+      // tasks of another service can break.
       if (service && Row && (changesWithTime(Row.Explanation) || declaredRulesOf(specOf(view, service)).length > 0))
         this.#explainedAtMs.set(ID, nowMs);
       else this.#explainedAtMs.delete(ID);

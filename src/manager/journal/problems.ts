@@ -33,6 +33,7 @@ export class ProblemLooks {
   next(view: View, problems: readonly Problem[], nowMs: number): readonly Write[] {
     const marks = view.table("journalMark");
     const open = [...marks.by("isProblem", "yes")];
+    // A problem that is part of a larger one (`PartOf`) gets no entry of its own.
     const isNews = (problem: Problem): boolean =>
       this.#seen.has(markId(problem)) && !problem.PartOf && isNew(view, problem);
     const news = problems.filter(isNews);
@@ -57,7 +58,7 @@ export class ProblemLooks {
 
 const markId = ({ ID }: Problem): string => `problem/${ID}`;
 
-/** A warning that becomes a failure begins again. */
+/** Whether the problem has no mark yet, or has become worse: a warning that becomes a failure begins again. */
 function isNew(view: View, problem: Problem): boolean {
   const state = view.table("journalMark").get(markId(problem))?.state;
   return state !== "failure" && state !== problem.Severity;

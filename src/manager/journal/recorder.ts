@@ -59,6 +59,8 @@ export class JournalRecorder extends LeaderLoop<JournalModules> {
       }
     }
     for (const { id, state } of store.table("journalMark").all()) {
+      // A mark is the last recorded state of a row, with an ID like `node/<id>`. This loop finds the rows that were
+      // deleted.
       const [, name = "", rowId = ""] = /^(\w+)\/(.*)$/s.exec(id) ?? [];
       const subject = subjects[name];
       if (subject && !store.table(subject.table).get(rowId)) this.#observe(name, subject, rowId, undefined, state);
@@ -108,6 +110,7 @@ export class JournalRecorder extends LeaderLoop<JournalModules> {
 
   #write(tx: Transaction, batch: readonly Write[]): void {
     const nowMs = this.modules.clock.now();
+    // The journal has the swarm's time, which differs from the leader's if the leader's clock is wrong.
     const { offsetMs } = this.modules.time;
     for (const { firstMs, lastMs = firstMs, ...event } of batch.values().flatMap((write) => write(tx, nowMs))) {
       const shifted = { ...event, firstMs: firstMs + offsetMs, lastMs: lastMs + offsetMs };
@@ -130,6 +133,7 @@ export class JournalRecorder extends LeaderLoop<JournalModules> {
       if (mark && (mark.state === state || mark.version >= version)) return [];
       if (state === undefined) tx.delete("journalMark", id);
       else tx.put("journalMark", JournalMark.fromPartial({ id, state, version }));
+      // If the stored mark has another state than expected, describe the change from that state.
       return mark?.state === before ? events : describe(mark?.state);
     });
   }
@@ -145,6 +149,7 @@ function stateText(subject: Subject, row: AnyRow | undefined): string | undefine
   return state && JSON.stringify(state);
 }
 
+/** Whether the audit trail has a change of the entry's object since the entry's last event. */
 function hasUserChanged(view: View, { objectId, lastMs }: JournalEvent): boolean {
   for (const record of recordsAfter(view, 0)) {
     if (record.timeMs < Math.floor(lastMs)) break;

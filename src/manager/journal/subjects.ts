@@ -7,7 +7,11 @@ import { aboutBackup, aboutService, aboutStack, aboutVolume } from "./objects.ts
 import { type Subject, subject, writtenMs } from "./subject.ts";
 import { taskSubjects } from "./tasks.ts";
 
-/** The keys are stored in the IDs of the marks. */
+/**
+ * A subject's `stateOf` reduces a row to a short list, or to undefined if there is nothing to record. The last recorded
+ * list is stored as a mark, whose ID has the subject's key. When the list changes, `describe` gets the row and the
+ * previous list, and yields the events.
+ */
 export const subjects: Readonly<Record<string, Subject>> = {
   ...taskSubjects,
   node: nodeSubject,
@@ -17,7 +21,7 @@ export const subjects: Readonly<Record<string, Subject>> = {
     table: "release",
     stateOf: ({ origin, result }) => (origin && result !== "deploying" ? [result] : undefined),
     *describe(row, [before], view) {
-      // A later result, such as a rollback, is a moment.
+      // The first result covers the whole deploy. A later one, such as "rolled back", is dated at the write of the row.
       const later = before !== undefined && { firstMs: writtenMs(row) };
       yield { ...releaseEventOf(row), ...aboutStack(view, row.stack), ...later };
     },

@@ -7,12 +7,13 @@ import { type Happening, nodeNameById, revisionId, type View } from "../../store
 import { aboutService } from "./objects.ts";
 import { type State, subject } from "./subject.ts";
 
+// The recorder stores each task's `stateOf`. When that changes, `describe` gets the previous value, and returns events.
 export const taskSubjects = {
   crash: subject({
     table: "task",
     stateOf: (task) => (hasFailed(task) ? ["failed"] : undefined),
     describe(task, _, view) {
-      // A node reports late if there was no leader.
+      // A node reports late if there was no leader, so prefer its own timestamp, unless its clock is wrong.
       const reportedMs = skewOf(view, task) ? 0 : millis(task.status?.timestamp);
       const firstMs = Math.min(statusAtMs(task), reportedMs || Number.POSITIVE_INFINITY);
       return eventOf(view, task, { firstMs }, (facts) => failure(task, facts, task.status?.err ?? ""));
@@ -82,7 +83,7 @@ function failure(task: Task, { name, limit, isOfJob }: Facts, fullError: string)
   };
 }
 
-/** What a node has counted since the mark. It tells only the times of the first and the last of all. */
+/** The repeats since the recorded count `known`. A node tells only the times of the first and the last of all. */
 function repeatsOf(view: View, task: Task, counter: OomKills | undefined, [known = 0]: State): Times {
   const offsetMs = skewOf(view, task)?.offsetMs ?? 0;
   const lastMs = millis(counter?.lastAt) - offsetMs;

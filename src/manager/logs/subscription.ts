@@ -29,6 +29,7 @@ const idleTimeoutMs = 5_000;
 const bufferedBytesMax = 2 * 1024 * 1024;
 /** The maximum number of reasons for missing lines that are kept. */
 const reasonsMax = 1_000;
+/** Finds the task's slot at the end of a line's details, which are comma-separated `key=value` pairs. */
 const slotPattern = new RegExp(`(?:^|,)${slotDetail}=(\\d{1,9})$`);
 
 type SubscriptionOptions = LogSubject & { readonly id: string };

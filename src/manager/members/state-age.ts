@@ -30,13 +30,19 @@ export class StateAge {
     this.#startedAtMs = modules.clock.monotonic();
   }
 
-  /** The entry that adds this member follows the whole history before its join, and survives a restart. */
+  /**
+   * True once a leader has confirmed the state, or this member is in the membership that it has applied: the log entry
+   * that adds it follows the whole history before its join, and survives a restart.
+   */
   get hasCaughtUp(): boolean {
     const { consensus, raftId } = this.#modules;
     return this.#confirmedAtMs !== undefined || membersOf(consensus.membership).includes(raftId);
   }
 
-  /** An upper bound. Until a leader has confirmed the state to this process, it is as old as its last write. */
+  /**
+   * The age of the state, as an upper bound. Until a leader has confirmed the state to this process, it is as old as
+   * its last write.
+   */
   get ms(): number | undefined {
     const { clock } = this.#modules;
     if (this.#confirmedAtMs !== undefined) return clock.monotonic() - this.#confirmedAtMs;
@@ -44,7 +50,10 @@ export class StateAge {
     return Math.max(clock.now() - this.#lastWriteWallMs(), clock.monotonic() - this.#startedAtMs);
   }
 
-  /** A heartbeat would not do as a confirmation: a follower that is behind gets them too, as do those of a deposed leader. */
+  /**
+   * Asks the leader for a confirmation every second. A heartbeat would not do: a follower that is behind gets them too,
+   * as do the followers of a deposed leader.
+   */
   start(): void {
     this.#timer = this.#modules.clock.after(confirmEveryMs, () => {
       void this.readIndex();

@@ -46,6 +46,7 @@ export class Notifier extends LeaderLoop<NotifierModules> {
 
   async work(signal: AbortSignal): Promise<number | void> {
     const { store, writer } = this.modules;
+    // A swarm that was restored for a drill must not call the real swarm's webhooks.
     if (store.cluster?.isDrill) return;
     const { notifySecret = "", monitorSecret = "" } = store.cluster?.spec ?? {};
     if (notifySecret === "") this.#alertTimer = new AlertTimer();
@@ -56,7 +57,7 @@ export class Notifier extends LeaderLoop<NotifierModules> {
     if (notifySecret === "") await this.#store({ secret: "", alerts: [], notifyFailure: undefined });
     else await this.#notify(notifySecret, signal);
     if (monitorSecret === "") await this.#store({ monitorFailure: undefined });
-    // The monitor then raises the alarm that the webhook cannot.
+    // The external monitor gets no heartbeat while notifications fail, so it raises the alarm that the webhook cannot.
     else if (this.#outbox.notifyFailure === undefined && (await this.#mayCall("monitor")))
       await this.#store({ monitorFailure: await this.#call("monitor", undefined, signal) });
     return lookEveryMs;
@@ -72,6 +73,7 @@ export class Notifier extends LeaderLoop<NotifierModules> {
         ? before.alerts
         : afterDelivery(before.alerts).map((alert) => ({ ...alert, isSent: false }));
     const timed = open ? this.#alertTimer.next(stored, open, clock.monotonic(), clock.now()) : stored;
+    // The last period without a leader. It can be reported only after it has ended.
     const outage = outageAlert(store);
     // Skip an outage from before this webhook was set, or the setting was turned on.
     const isWanted = before.secret === secret && settingOf("early-warnings", store.cluster) === "on";

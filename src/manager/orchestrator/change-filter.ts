@@ -81,7 +81,10 @@ export class ChangeFilter {
     }
   }
 
-  /** A step of a move concerns the tasks on the volume's home, and the updates that wait for it. */
+  /**
+   * A step of a volume's move concerns the tasks on its home (the node with its data), and the updates that wait for
+   * it.
+   */
   #volume(queue: WorkQueue, row: Volume | undefined, previous: Volume | undefined): void {
     if (row?.home && row.home !== previous?.home) queueGroupOfVolume(this.#view, queue, row);
     if (!previous?.home) return;
@@ -127,6 +130,7 @@ export class ChangeFilter {
       return;
     }
     queueGroupOfTask(this.#view, queue, service, task, previous);
+    // A start hold keeps a new task from starting until a restore point of its data is taken.
     const hasNewHold = previous !== undefined && task.startHold !== previous.startHold;
     const isCounted =
       hasNewHold || mattersToService(service, row, previous) || advancesHandover(this.#view, row, previous);
@@ -208,7 +212,7 @@ function mattersToService(service: Service, row: Task | undefined, previous: Tas
   if (previous === undefined) return isUpdating;
   // The service may have changed while the task was stranded on a node that was down.
   if (roleOf(previous) === "stranded" && roleOf(row) === "replica") return true;
-  // The service may have lost its last task.
+  // After a mass failure, the task's replacement is deferred. A service that has lost its last task still gets one.
   if (isDeferred(row) && !isDeferred(previous)) return true;
   return isUpdating && affectsUpdate(row, previous);
 }
@@ -258,6 +262,7 @@ function mattersToSlot(view: View, row: Task, previous: Task | undefined): boole
   const allocatedNow = before === TaskState.NEW && state !== TaskState.NEW;
   const preparedNow = state === TaskState.READY && before !== state;
   const waitsNow = row.wait?.stage !== previous?.wait?.stage;
+  // A delayed task is prepared but not started. Its progress may be what the task that it replaces waits for.
   if (row.desiredState === TaskState.READY) {
     if (previous === undefined) return true;
     const hasAdvanced = placedNow || allocatedNow || preparedNow || waitsNow;
@@ -284,6 +289,7 @@ function advancesHandover(view: View, row: Task | undefined, previous: Task | un
 function hasPullEnded(row: Task, previous: Task): boolean {
   const now = row.status?.container;
   const before = previous.status?.container;
+  // A pull that reports no `progress` has ended.
   const endedFor = (pull?: SuccessorPull) => (pull?.progress === undefined ? pull?.successorId : undefined);
   return endedFor(now?.successorPull) !== endedFor(before?.successorPull);
 }

@@ -148,6 +148,9 @@ class Reconciliation implements ReconcileResult {
     return context === undefined || isGlobal(context.spec);
   }
 
+  /**
+   * For a global service: creates, stops or updates the task of the slot's node. A sidecar follows its owner instead.
+   */
   #completeSlot(context: ServiceContext, ref: SlotRef): readonly Step[] {
     return isGlobal(context.spec) && !context.group?.followsOwner && activityOf(context.service).hasTasks
       ? reconcileNode(context, ref, this.#tasksOf(ref))
@@ -160,7 +163,8 @@ class Reconciliation implements ReconcileResult {
   #superviseSlots(context: ServiceContext, resumed: SlotScan | undefined): SlotScan | undefined {
     const cache = this.#cache(context);
     const scan = resumed?.cache === cache ? resumed : cache.scan();
-    // Without a cache that is kept, the work would begin again each time.
+    // The scan may pause when the budget is spent, unless its cache has changed since the last pause. Without a cache
+    // that is kept, the work would begin again each time.
     const mayWait = resumed === undefined || resumed.cache === cache;
     for (let at = scan.at; at < scan.slots.length; at++) {
       if (mayWait && this.#isBudgetSpent) return { ...scan, at };
@@ -181,6 +185,7 @@ class Reconciliation implements ReconcileResult {
     if (size >= tasksMax && !hasAllReplicas(context, cache)) this.#rescaleAfter(id, fullRetryMs);
     const before = this.written;
     if (!this.#apply(scaleSteps(context, cache, size < tasksMax))) return false;
+    // After most nodes have failed at once, replacements are deferred, and `pace` starts them a few at a time.
     if (!cache.hasDeferred) return true;
     const { live } = (this.written > before ? this.#cache(context) : cache).slots();
     this.#lastReturnMs ??= lastReturnMs(context.nodes());
@@ -201,6 +206,7 @@ class Reconciliation implements ReconcileResult {
   #update(id: string): boolean {
     for (let round = 0; round < 2; round++) {
       const context = this.#context(id);
+      // A job has no rolling update, and nor has a service that is stopped or not started yet.
       if (context === undefined || isJob(context.spec) || !activityOf(context.service).startsTasks) return true;
       const cache = this.#cache(context);
       if (!this.#prepared(cache)) return false;

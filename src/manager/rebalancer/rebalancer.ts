@@ -41,6 +41,7 @@ export class Rebalancer extends LeaderLoop<LoopModules> {
   readonly #steadiness = new Steadiness();
   /** The services with a request, a step, a wait or automatic rebalancing. All times in this class are monotonic. */
   readonly #services = new Map<string, { changedAtMs: number; failedAtMs: number | undefined }>();
+  /** The step under way of each service: its new task, when this leader first saw it, and since when that task runs. */
   readonly #steps = new Map<string, { readonly taskId: string; readonly atMs: number; runningAtMs?: number }>();
   /** The nodes outside the default zone. */
   readonly #zoned = new Set<string>();
@@ -123,6 +124,7 @@ export class Rebalancer extends LeaderLoop<LoopModules> {
     const spec = specOf(store, service);
     if (replicasOf(spec) === undefined) return false;
     if (isRebalancedAutomatically(spec, store.cluster)) return true;
+    // In a swarm with zones, a task moves to the zone of its stack's data even without automatic rebalancing.
     return this.#hasZones && followsData(store, spec);
   }
 
@@ -210,7 +212,10 @@ export class Rebalancer extends LeaderLoop<LoopModules> {
       await Promise.all(ids.slice(at, at + openWritesMax).map(writeOne));
   }
 
-  /** A service whose tasks keep restarting never rests for long enough. */
+  /**
+   * How much longer the service must be left alone after a change of its tasks or a failed step. A service whose tasks
+   * keep restarting never rests for long enough.
+   */
   #restMs(service: Service, nowMs: number): number {
     const { changedAtMs = nowMs, failedAtMs = Number.NEGATIVE_INFINITY } = this.#services.get(service.id) ?? {};
     const steadyMs = steadyMsOf(specOf(this.modules.store, service));

@@ -67,6 +67,7 @@ export class ReleaseLoop extends LeaderLoop<ReleaseLoopModules> {
     const { store } = this.modules;
     for (const change of changes) {
       if (change.table === "release") this.#logResult(change.row, change.previous);
+      // A deleted row, or any change of a network, may have taken away the last object of a stack.
       else if (change.table === "network" || change.row === undefined) this.#mayHaveRemovedStacks = true;
       if (change.table === "stackLock") this.#open.add(change.id);
       if (change.table === "release" && change.row?.result === "deploying") this.#open.add(change.row.stack);
@@ -130,6 +131,7 @@ export class ReleaseLoop extends LeaderLoop<ReleaseLoopModules> {
     const lock = store.table("stackLock").get(name);
     const [release] = releasesOf(store, name);
     if (lock === undefined && release?.result !== "deploying") this.#open.delete(name);
+    // A lock that names a release belongs to a deploy or rollback in progress, which stores the result itself.
     if (lock?.release || release?.result !== "deploying") return;
     const conclusion = conclusionOf(new Stack(store, name), release, evaluate());
     if (conclusion === undefined) return;
@@ -145,13 +147,16 @@ export class ReleaseLoop extends LeaderLoop<ReleaseLoopModules> {
     const release = stack.release(lock.release);
     const steps = lock.rollback?.steps ?? [];
     invariant(release !== undefined, "a rollback has its release", { stack: lock.id });
+    // The lock is rewritten by each step, so its age is the time since the last one. Restoring a volume (a data step)
+    // has no time limit here.
     const isOverdue = this.#unchangedMs(lock) >= stepWaitMaxMs && !steps.some(isDataStep);
     const next = isOverdue ? overdue : nextOfRollback(stack, release, steps, evaluate());
     if ("result" in next) return this.#whileHeld(lock, (tx, held) => endLock(tx, held, next.result, next.error));
     for (const step of next) {
       const refusal = await this.#apply(lock, step);
       if (refusal === undefined) continue;
-      // The step may need a port that an earlier step has yet to free. The stored order has passed the trial.
+      // The step may need a port that an earlier step has yet to free. So try the first step of the stored list, whose
+      // order worked in a dry run. The rollback fails only if that one keeps being refused too.
       const latest = store.table("stackLock").get(lock.id) ?? lock;
       const [first = step] = latest.rollback?.steps ?? [];
       const error = isSameStep(first, step) ? refusal : await this.#apply(lock, first);
@@ -176,6 +181,7 @@ export class ReleaseLoop extends LeaderLoop<ReleaseLoopModules> {
         };
         tx.author = held.origin?.author;
         tx.put("stackLock", rest);
+        // A rollback that a deployer requested may write only what that deployer's credential allows.
         const guarded = rights ? guardedFor(rights, credentialId, tx) : tx;
         forgotten = recordWrite(tx, rest, () => applyStep(guarded, lock.id, step, this.modules));
       });

@@ -86,7 +86,8 @@ export class Releases {
         recordUnsent(tx, name, { ...origin, release: 0 }, clock.now());
         markRefusal(tx, name, true);
       }
-      // A leader of any release can repeat the bare token.
+      // The result is stored as a string, in case the request is repeated. A denial is JSON. A token stays bare, so
+      // that a leader of any Skep version can return it.
       return denial ? JSON.stringify(denial) : token;
     });
     if (answer.startsWith("{")) return JSON.parse(answer) as Denial;
@@ -112,7 +113,10 @@ export class Releases {
       if (held) throw heldError(held);
       setRemovedBy(tx, name, undefined);
       updateProject(tx, name, (project) => withDeclaration(project, lock.declared));
+      // `isRun`, here and below: the holder runs a one-off command, which takes the lock but makes no release.
       if (deploy.skipsPoints && !lock.isRun) skipAwaitedPoints(tx, stack);
+      // A release normally opens with the first change. A manual deploy that ends a hold needs one even without a
+      // change.
       const opens = !lock.release && !lock.isRun && needsRelease(stack, origin);
       const opened = opens ? openRelease(tx, new Stack(tx, name), lock) : undefined;
       const release = opened?.number ?? lock.release;
@@ -135,6 +139,8 @@ export class Releases {
       const hasFailed = isAborted || result === "failed";
       if (!hasFailed) recordSuccess(tx, lock, files, this.#modules.clock.now());
       else if (!lock.isRun) recordUnsent(tx, stack, deploy, this.#modules.clock.now());
+      // A hold makes the stack reject automatic deploys. Any deploy may set a reason, but only a successful one clears
+      // it.
       if (holdReason || !(hasFailed || lock.isRun)) setHoldReason(tx, stack, holdReason || undefined);
       extendPreview(tx, stack, this.#modules.clock.now());
       if (hasFailed) dropUnusedPreview(tx, stack, this.#modules.clock.now());
@@ -178,6 +184,7 @@ export class Releases {
     const planned = new Stack(this.#modules.store, name);
     const { target, steps } = plan;
     const number = await writes.once(requestId, (tx) => {
+      // With a token, a failed deploy asks for the rollback. Without one, a user does.
       if (token) endLock(tx, heldLock(tx, name, token), "failed");
       requireUnlocked(tx, name);
       const stack = new Stack(tx, name);
@@ -225,6 +232,7 @@ function requireFailure(stack: Stack, target: Release): void {
   );
 }
 
+/** Clears the notes of earlier failed deploys, and records the Compose file's declarations and the project files. */
 function recordSuccess(tx: Transaction, lock: StackLock, files: DeployEnd["files"], nowMs: number): void {
   const { id: name, declared, isRun, isRemoval } = lock;
   if (!isRun) forgetUnsent(tx, name);

@@ -22,7 +22,7 @@ export class Stack {
   readonly name: string;
   /** By name, and in that order. */
   readonly services: ReadonlyMap<string, Service>;
-  /** The same with the placeholders of `compose run`, which belong to no release. */
+  /** `services` plus the placeholders: services without replicas that `compose run` creates. No release has those. */
   readonly allServices: ReadonlyMap<string, Service>;
   /** Newest first. */
   readonly releases: readonly Release[];
@@ -100,7 +100,10 @@ export class Stack {
     return before ? ["removed"] : service ? ["added"] : [];
   }
 
-  /** A scale that has parted a service from the source of its `volumes_from` has changed only the replicas. */
+  /**
+   * Like `changesSince`, with one exception. Scaling a service that is a sidecar only for its `volumes_from` also
+   * removes its sidecar labels ("unpairs" it). That counts as a change of the replicas alone.
+   */
   #manualChangesSince(
     release: Release | undefined,
     name: string,
@@ -133,6 +136,7 @@ export class Stack {
   differences(releases = this.recent): readonly Difference[] {
     const names = new Set([...this.services.keys(), ...(releases[0]?.services.map(({ name }) => name) ?? [])]);
     return [...names].flatMap((name) => {
+      // Compare the service with the release that it differs from least.
       const [changes = []] = releases
         .map((each) => this.#manualChangesSince(each, name))
         .sort((a, b) => a.length - b.length);
@@ -140,8 +144,9 @@ export class Stack {
     });
   }
 
-  /** The same, also if a change has a release of its own because it needed a restore point. */
+  /** Like `differences`, but also with the manual changes that got a release of their own for a restore point. */
   hotfixes(): readonly Difference[] {
+    // Only a release that a deploy or a rollback made has an `origin`.
     const deployed = this.releases.find(({ origin }) => origin);
     return this.differences(deployed && deployed !== this.releases[0] ? [deployed] : this.recent);
   }
@@ -165,9 +170,11 @@ export class Stack {
     const [newest] = this.releases;
     if (newest?.rollbackTo && newest.result === "deploying") return this.release(newest.rollbackTo);
     const mayBeGood = newest?.result === "converged" || newest?.result === "deploying" || newest?.awaitsStart;
+    // A later deploy failed before its first change. There is nothing to undo, so the stack stays at this release.
     if (newest?.precedesRefusal && mayBeGood) return newest;
     if (!newest || newest !== this.lastGood || !this.matches(newest)) return this.lastGood;
     let target = this.release(newest.previous);
+    // A rollback never brings back a rotated secret, so a release that differs only in that would change nothing.
     while (target && this.#differsOnlyByRotation(target)) target = this.release(target.previous);
     return target;
   }

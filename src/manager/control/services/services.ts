@@ -146,6 +146,7 @@ export class Services {
     const ids: string[] = [];
     for (const request of changes) {
       const id = this.#tryOn(draft, request);
+      // The allocator does not run on a draft, so drop the allocated ports, which a later change may take.
       if (handsOverPorts) draft.put("service", { ...findService(draft, id), endpoint: undefined });
       ids.push(id);
       yield;
@@ -156,6 +157,7 @@ export class Services {
       const after = specOf(draft, findService(draft, id));
       checkSignIn(draft, id, after, before && heldSpecOf(base, before));
     }
+    // A rollback, or a spec that has run before, is not refused for a route that it leaves public.
     const sent = changes.flatMap((request, at) =>
       request.options.rollback || request.options.source === "history"
         ? []
@@ -275,7 +277,10 @@ function withFinalLabels(spec: ServiceSpec, labels: ServiceRequest["finalLabels"
   return { ...spec, annotations: { name: spec.annotations?.name ?? "", labels }, sites: { certificate: "" } };
 }
 
-/** The rollback of a stack updates services too, and an open port must not block it. */
+/**
+ * Updates the service, but refuses new tasks while one of its ports is open despite a node's firewall. The check is not
+ * in `updateService`, because a stack's rollback calls that too, and an open port must not block it.
+ */
 function updateForUser(tx: Transaction, id: string, version: number, spec: ServiceSpec, options: UpdateOptions): void {
   const stored = tx.table("service").get(id);
   const before = stored && heldSpecOf(tx, stored);
@@ -324,6 +329,8 @@ export function createService(
     withTaskSocket(withNetworkIds(tx, withStoredImage(tx, withPin(asked)))),
     millis(now),
   );
+  // A spec that has run before keeps the behavior of its ports. A new one gets strict ports where possible, so that
+  // outside clients never appear to come from the task's own subnet.
   const spec = isRollback || running ? checked : withStrictPorts(tx, checked);
   if (!isRollback) checkFixedAddresses(tx, id, spec);
   if (!isRollback) recordRoutes(tx, { serviceId: id, after: spec, deploySince, source });

@@ -39,6 +39,7 @@ export class Stacks {
 
   stop(requestId: string, selection: StackSelection): Promise<void> {
     return this.#change(requestId, selection, (tx, stack, services, nowMs) => {
+      // A staged service is prepared but not started yet, as during a migration from Docker's swarm.
       const staged = [...stack.allServices.values()].find(isStaged);
       if (staged) throw new SwarmError("FailedPrecondition", `service ${staged.name} is ${stagedText}`);
       suspendRelease(tx, stack);
@@ -58,7 +59,10 @@ export class Stacks {
     return this.#change(requestId, selection, (tx, stack, services, nowMs) => {
       resumeRelease(tx, stack);
       for (const present of services) {
+        // Clear the status of an update that a failure has paused, if every replica has got the new spec after all.
         const service = isPauseOver(tx, present) ? { ...present, updateStatus: undefined } : present;
+        // A stopped service must not start if another one has taken over its data meanwhile. A running service is
+        // rewritten only if its status was just cleared.
         if (isStopped(service)) requireNoSuccessor(stack, present, services);
         else if (service === present) continue;
         tx.put("service", { ...withoutStop(service, stack.specOf(service), nowMs), specVersion: tx.version + 1 });
@@ -82,6 +86,7 @@ export class Stacks {
     await this.#modules.writes.once(requestId, (tx) => {
       const stack = new Stack(tx, name);
       if (stack.allServices.size === 0) throw new SwarmError("NotFound", `nothing found in stack: ${name}`);
+      // While a deploy holds the stack's lock, only that deploy may stop, start or restart its services.
       if (tx.table("stackLock").get(name)?.token !== token) requireUnlocked(tx, name);
       const unknown = services.find((each) => !stack.allServices.has(each));
       if (unknown !== undefined) throw new SwarmError("NotFound", `Services: stack ${name} has no service ${unknown}`);

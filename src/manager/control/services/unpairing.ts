@@ -20,7 +20,9 @@ export function withPairing(view: View, spec: ServiceSpec, current: ServiceSpec,
   const sources = volumesFrom.of(spec)?.flatMap(({ service }) => stackServiceNamed(view, spec, service) ?? []) ?? [];
   if (sources.some((source) => hasAnonymousVolumes(view, source))) return spec;
   if (isDeploy) return isUnpaired(current) ? unpaired(spec) : spec;
+  // The new number of replicas differs from both the service's own and its owner's.
   const isScaled = isPaired(current) && ![current, specOf(view, owner)].map(replicasOf).includes(replicasOf(spec));
+  // Only a source that has had a container is known to have no anonymous volume.
   const areKnown = sources.every(({ id }) =>
     [...view.table("task").by("service", id)].some(({ status }) => status?.container?.containerId),
   );

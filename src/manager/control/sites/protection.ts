@@ -75,6 +75,7 @@ export function recordRoutes(tx: Transaction, change: LabelChange): void {
   if (after.sites === undefined) return;
   for (const guard of siteGuards) {
     const value = guard.valueIn(after);
+    // The label is absent (undefined), sets a rule (any text), or asks for no rule, as `none` does ("").
     if (value === undefined) inherit(tx, change, guard);
     else if (value !== "") for (const route of routesOf(after)) protect(tx, change, guard, route, value);
     else open(tx, change, guard, before?.sites !== undefined && guard.valueIn(before) !== "");
@@ -110,6 +111,7 @@ function inherit(tx: Transaction, change: LabelChange, guard: SiteGuard): void {
   const had = new Set(routesOf(before).map(routeKey));
   for (const route of routesOf(after)) {
     const own = rows.get(routeKey(route));
+    // The route has a rule of its own, perhaps from a removed service. Omitting the label must not drop that rule.
     if (own && protects(own[guard.key])) {
       const claim = claimFor(sitesIn(tx), route);
       const isServed = claim !== undefined && routeKey(claim) === own.id;
@@ -122,8 +124,10 @@ function inherit(tx: Transaction, change: LabelChange, guard: SiteGuard): void {
     if (source === "file" || isChangingCommand) refuseExemption(rows, guard, route, after);
     const wider = inheritedRows(rows, guard, route);
     if (wider[0] === undefined) continue;
+    // The wider rule comes with this very deploy, so the user must say whether it covers the new route.
     if (isNew && source !== "history" && wider.every((row) => isOfDeploy(row, guard, change)))
       throw publicRouteError(guard, route, after, wider[0].id);
+    // A published port would let clients bypass the inherited rule. A port that the route already had is tolerated.
     if (isNew || !publishes(before, route)) refuseOpenPort(after, route, guard, wider[0].id);
   }
 }
@@ -141,6 +145,7 @@ function isOfDeploy(row: Protection, { key }: SiteGuard, { after, deploySince }:
   return deploySince !== undefined && (row[key]?.since ?? 0) > deploySince && row.stack === stackOf(after);
 }
 
+/** Stores the guard for the route. `since` stays the store version at which any guard of this kind first covered it. */
 function protect(tx: Transaction, change: LabelChange, guard: SiteGuard, route: SiteClaim, value: string): void {
   const rows = tx.table("protection");
   const own = rows.get(routeKey(route))?.[guard.key];
@@ -170,7 +175,10 @@ function keepOpenBelow(tx: Transaction, change: LabelChange, guard: SiteGuard, w
   }
 }
 
-/** `isNewLabel`: the label also opens the stack's removed routes whose requests the service gets. */
+/**
+ * Handles a label that asks for no guard. `isNewLabel`: the label also opens the stack's removed routes whose requests
+ * the service gets.
+ */
 function open(tx: Transaction, change: LabelChange, guard: SiteGuard, isNewLabel: boolean): void {
   const { after } = change;
   const rows = tx.table("protection");

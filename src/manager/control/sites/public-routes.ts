@@ -30,6 +30,8 @@ export function refusePublicRoutes(view: View, sent: readonly ServiceSpec[], cha
   const changed = new Set(changedIds);
   const others = [...view.table("service").all()].filter(({ id }) => !changed.has(id));
   const specs = [...sent, ...others.map((service) => heldSpecOf(view, service))].filter(({ sites }) => sites);
+  // A guard is a kind of access rule, such as a password. `valueIn` gives its label's value: "" for `none`, and
+  // undefined without the label. `added` are the routes that this deploy protects for the first time.
   for (const guard of siteGuards) {
     const opened = sent.filter((spec) => guard.valueIn(spec) === "").flatMap(routesOf);
     const rows = withOpenings(view.table("protection"), guard, opened);
@@ -60,6 +62,7 @@ export function publicRouteError(guard: SiteGuard, route: SiteAddress, spec: Ser
   );
 }
 
+/** The stored rules as they will be once the deploy has exempted these routes from the guard. */
 function withOpenings(rows: Protections, { key }: SiteGuard, routes: readonly SiteAddress[]): Protections {
   const ids = new Set(routes.map(routeKey));
   const get = (id: string) => {

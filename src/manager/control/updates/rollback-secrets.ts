@@ -14,7 +14,7 @@ import {
 } from "../payloads/revocations.ts";
 
 interface Target {
-  /** With the `lastRevision` of a new copy. */
+  /** The service's row to store. Its `lastRevision` is raised if a copy was made. */
   readonly service: Service;
   readonly revision: number;
 }
@@ -22,6 +22,7 @@ interface Target {
 /** The revision that a user's rollback to `revision` gets. Refuses one that would undo only a rotation. */
 export function rollbackTarget(tx: Transaction, service: Service, revision: number): Target {
   const present = revisionOf(tx, service.id, service.revision).spec;
+  // Store the revocations first: for a rotation by an earlier Skep version, this spec may be the only evidence.
   keepRevocationsOfSpec(tx, present);
   const asked = revisionOf(tx, service.id, revision).spec;
   const [revoked] = revokedSecretsOf(tx, asked, present);
@@ -50,6 +51,7 @@ export function withSafeFallbacks(tx: Transaction, after: Service, before?: Serv
     const stored = revisionOf(tx, service.id, number).spec;
     const spec = withoutRevoked(tx, stored, present, before);
     if (deepEqual(spec, stored)) continue;
+    // Without the revoked secrets, the fallback would run the same tasks as now: the update is only a rotation.
     if (!replacesAllTasks(spec, present) && deepEqual(spec.task?.placement, present.task?.placement)) continue;
     const target = withRevision(tx, service, spec);
     service = { ...target.service, [field]: target.revision };

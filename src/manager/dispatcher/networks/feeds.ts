@@ -65,6 +65,7 @@ export class NetworkFeeds {
     for (const id of changes.flatMap(formerService)) this.#noteService(id, changed, undefined);
     for (const serviceId of this.#ownersIn(changes))
       for (const { id } of this.#view.table("task").by("service", serviceId)) this.#noteOwner(id, changed);
+    // An access rule has changed. It affects the open ports of the services that the proxies reach by internal ports.
     if (changes.some(({ table }) => table === "protection"))
       for (const service of this.#view.table("service").all())
         if (internalPortsOf(service)) this.#noteOwner(service.id, changed);
@@ -98,6 +99,7 @@ export class NetworkFeeds {
     if (row ? this.#putAddress(feed, row) : this.#removeAddress(feed, address)) changed.add(networkId);
   }
 
+  /** Rebuilds the rows of all addresses of one task, node, service or standalone container. */
   #noteOwner(ownerId: string, changed: Set<string>): void {
     for (const address of this.#view.table("address").by("owner", ownerId)) {
       const feed = this.#feeds.get(address.networkId);
@@ -105,7 +107,10 @@ export class NetworkFeeds {
     }
   }
 
-  /** The services with sidecars in which a pod may have become complete or incomplete. That concerns all their pods. */
+  /**
+   * The services with sidecars in which a pod (a task with its sidecar tasks) may have become complete or incomplete.
+   * That concerns all their pods.
+   */
   #ownersIn(changes: readonly RowChange[]): ReadonlySet<string> {
     const view = this.#view;
     const ids = new Set<string>();
@@ -178,7 +183,7 @@ export class NetworkFeeds {
   }
 }
 
-/** The service that has passed a virtual address on to another. */
+/** The service that has passed a virtual IP on to another, or an empty list. */
 function formerService(change: RowChange): readonly string[] {
   if (change.table !== "address" || change.row === undefined) return [];
   const before = change.previous?.owner;

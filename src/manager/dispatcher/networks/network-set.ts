@@ -35,7 +35,10 @@ export class NetworkSet {
   /** Finished parts that wait for the stream: one network may need several messages. */
   #parts: NetworkPart[] = [];
   #number = 0;
-  /** The round of `Detach` for which the agent must be asked after the next comparison. */
+  /**
+   * A round is one request of `Detach` that the nodes confirm their load balancers, before tasks are stopped. This is
+   * the round for which the agent must be asked after the next comparison.
+   */
   #roundToAsk: number | undefined;
   /** The round for which the last of the finished parts asks. */
   #roundOfParts: number | undefined;

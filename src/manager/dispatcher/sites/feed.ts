@@ -38,9 +38,11 @@ export class SiteFeed implements ProxyFacts {
   readonly requests: SiteRequestCounts;
   readonly #view: View;
   readonly #setOf: (nodeId: string) => SiteSet | undefined;
+  /** Each configuration's variant for the nodes whose proxy does not limit its connections to fit their memory. */
   readonly #unlimited = new WeakMap<ProxyConfig, ProxyConfig>();
   #config = emptyConfig;
   #isStale = true;
+  /** The commits that `note` may not have been called with yet. */
   #unnoted: ReturnType<Store["watch"]> | undefined;
 
   constructor(view: View, clock: Clock, setOf: (nodeId: string) => SiteSet | undefined) {
@@ -59,6 +61,7 @@ export class SiteFeed implements ProxyFacts {
     const config = this.#current();
     const node = this.#view.table("node").get(nodeId);
     if (!node || !runsProxy(this.#view, node)) return emptyConfig;
+    // `fitsMemory` limits the proxy's connections by the node's memory. A node may be exempt from that setting.
     if (!config.settings.fitsMemory || settingOf("site-connections", this.#view.cluster, nodeId) === "auto")
       return config;
     // A session sends nothing while it gets the same object.
@@ -95,6 +98,7 @@ export class SiteFeed implements ProxyFacts {
     });
   }
 
+  /** The extra IDs under which services have a second set of rules, as for one path with a password. */
   aliases(): readonly string[] {
     return [...this.#current().rules.keys()].filter((id) => serviceOfAlias(id) !== id);
   }
@@ -113,6 +117,10 @@ export class SiteFeed implements ProxyFacts {
     return countedMs >= reachedLimitMs && report?.fault === "" && report.reachedLimit === undefined;
   }
 
+  /**
+   * Each proxy's state for one site. It is `waiting` until it has the site and can answer ACME challenges, `stale`
+   * while it serves an older configuration, and `serving` once it has the newest.
+   */
   statesOf(name: string, nodes = this.proxyNodes(), path?: string): readonly ProxyState[] {
     const config = this.#current();
     const site = config.sites.get(name);
@@ -175,6 +183,7 @@ export class SiteFeed implements ProxyFacts {
       const revision = this.#view.table("revision").get(revisionId(service.id, service.revision));
       return (internalPortsOf(service) ?? revision?.spec?.sites) !== undefined;
     };
+    // A deleted service may have had sites, which its revision can no longer tell if that is deleted too.
     if (!hasSites(row) && !hasSites(previous)) return row === undefined && this.#config !== emptyConfig;
     const parts = (service: Service | undefined) => {
       const { revision, rolledBack, updateStatus, stoppedAt, autoscaledReplicas } = service ?? {};

@@ -45,7 +45,10 @@ export class RequestHistory {
     for (const step of this.#steps.keys()) if ((step + 2) * stepMs < endMs - historyMs) this.#steps.delete(step);
   }
 
-  /** A step after one without reports is incomplete. */
+  /**
+   * The service's requests in one step. Undefined: this step has no reports, or the one before has none, which leaves
+   * this one incomplete.
+   */
   sumsIn(step: number, serviceId: string): RequestSums | undefined {
     this.#readStep = step;
     const services = this.#steps.has(step - 1) ? this.#steps.get(step) : undefined;

@@ -89,6 +89,7 @@ export class BlobDirectory implements Blobs {
     this.#listing ??= this.#inTurn(async () => {
       this.#listing = undefined;
       const names = new Set(await readdir(this.#directory).catch(ifMissing([])));
+      // Forget the blobs whose file is gone. Afterwards, `names` has only the files that are not known yet.
       for (const [digest, { name }] of this.#files) if (!names.delete(name)) this.#forget(digest);
       for (const name of names) await this.#note(name);
       return new Map(this.#files);
@@ -106,6 +107,7 @@ export class BlobDirectory implements Blobs {
     });
   }
 
+  /** Gives `use` a temporary directory with hard links to the blobs, as for a backup. */
   lend<T>(digests: readonly string[], use: (directory: string) => Promise<T>): Promise<T> {
     return this.#withSubdirectory(async (directory) => {
       for (const digest of digests) {
@@ -116,6 +118,10 @@ export class BlobDirectory implements Blobs {
     });
   }
 
+  /**
+   * Lets `fill` put blob files into a temporary directory, as from a backup, and stores the wanted ones that are
+   * missing.
+   */
   adopt(digests: readonly string[], bytes: number, fill: (directory: string) => Promise<void>): Promise<void> {
     return this.#withSubdirectory(async (directory) => {
       await this.#requireSpace(bytes);
@@ -355,6 +361,7 @@ function gunzipStream(packed: Bytes, onChunk: (chunk: Buffer) => void): Promise<
     for await (const chunk of packed) {
       bytes += chunk.length;
       yield chunk;
+      // Release the chunk's memory at once, but only if zlib has consumed all of it.
       if (unpacker.bytesWritten === bytes && unpacker.writableLength === 0) free(chunk);
     }
   }

@@ -85,6 +85,7 @@ export function encryptionRemedies(node: Node, swarm: SwarmFacts): readonly stri
   const lost = [...(linksOf(swarm).lost.get(node) ?? [])];
   const isStrict = (peer: Node): boolean =>
     [node, peer].some(({ id }) => settingOf("traffic-encryption", swarm.view.cluster, id) === "strict");
+  // The mode `always` never sends unencrypted traffic, and `strict` only between two private addresses.
   const peers = lost.filter((peer) => mode === "always" || (isStrict(peer) && !isPrivatePair(peer)));
   if (peers.length === 0) return [];
   const blockers = [node, ...peers].filter(blockerOf);
@@ -127,7 +128,10 @@ function blockerOf(node: Node): { readonly cause: string; readonly remedy: strin
 
 type Links = ReadonlyMap<Node, ReadonlySet<Node>>;
 
-/** The peers that this node's problem names. A pair belongs to its likelier cause: by `rank`, its links, and workers first. */
+/**
+ * The peers that this node's problem names. Each pair is reported once, on the node that is the likelier cause: the one
+ * with the higher `rank`, then the one with more such links, then a worker rather than a manager.
+ */
 function ownPeersOf(node: Node, links: Links, rank: (node: Node) => number): readonly Node[] {
   const sizeOf = (each: Node): number => links.get(each)?.size ?? 0;
   const isCause = (peer: Node): boolean =>
@@ -137,8 +141,11 @@ function ownPeersOf(node: Node, links: Links, rank: (node: Node) => number): rea
 }
 
 interface SwarmLinks {
+  /** The pairs of nodes whose traffic is unencrypted. */
   readonly readable: Links;
+  /** The pairs of nodes that cannot reach each other. */
   readonly lost: Links;
+  /** The lost pairs in which both nodes are behind NAT. */
   readonly behindNat: Links;
 }
 

@@ -91,7 +91,7 @@ class StackPlanner {
     return this.#plans;
   }
 
-  /** The members whose change the deploy would make now. In a circle, that is all of them. */
+  /** The members whose dependencies are all planned. If dependencies form a cycle, that is all remaining members. */
   #due(): readonly Member[] {
     const open = [...this.#open.values()];
     const due = open.filter(({ asked }) => !asked.after.some((name) => this.#open.has(name)));
@@ -110,7 +110,7 @@ class StackPlanner {
     return waiting;
   }
 
-  /** Afterwards the nodes are as before. */
+  /** Tests whether the member's new tasks would find nodes. Afterwards the nodes are as before. */
   #try(member: Member): Trial {
     const { nodes, nowMs } = this.#inputs;
     const { diff } = member;
@@ -168,7 +168,7 @@ function stopsFirst(change: ServiceChange): boolean {
   return change.diff.replaced.length > 0 && !startsFirst(change);
 }
 
-/** Notes where the replaced tasks are. The result puts the tasks that the change replaces back on their nodes. */
+/** Notes where the tasks that the change replaces are. Returns a function that puts them back on those nodes. */
 function remember(nodes: NodeSet, { diff }: ServiceChange): () => void {
   const places = diff.replaced.flatMap(({ id }) => {
     const info = nodes.nodeOfTask(id);

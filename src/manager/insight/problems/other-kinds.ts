@@ -51,7 +51,8 @@ export const volumeKinds = {
     find({ Name, Home }, { view }) {
       const row = view.table("volume").get(Name);
       const { fault, failoverFault, volumes = [], nodeId } = (row && standbyOf(view, row)) ?? {};
-      // A pool has one such problem, and a lost home has its own.
+      // A standby is a copy of the data on another node. Volumes that share a storage pool share their standby, so only
+      // the first reports it. A home node (the one with the data) that is not ready has its own problem.
       if (!(fault || failoverFault) || volumes[0] !== Name || Home?.State !== "ready") return undefined;
       const subject = `The ${dataName(Name)} on ${Home.Hostname}${volumes.length > 1 ? ", with the rest of its pool," : ""}`;
       const state = nodeId ? `cannot rely on its standby ${nodeNameById(view, nodeId)}` : "has no standby";

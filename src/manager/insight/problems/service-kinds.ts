@@ -149,12 +149,13 @@ export const serviceKinds = {
       "A service is missing tasks for another reason, such as a node that does not start them, or a pull or a start that has taken five minutes.",
     find(facts, swarm) {
       const { service, spec, running, waiting, failures } = facts;
+      // A service that is stopped or not started yet lacks no tasks. Failures and repeated exits have their own kinds.
       if (!activityOf(service).startsTasks || failures.some(({ Recovered }) => !Recovered)) return undefined;
       if (lastExit(facts, swarm.nowMs)) return undefined;
       const start = dataStartOf(swarm.view, service, swarm.nowMs);
       if (start?.isOverdue) {
         const { text: message, remedies, sinceMs, isClosed } = start;
-        // The kind `site-port-closed` has the other case.
+        // A task that is overdue because the port of its route is closed is reported as `site-port-closed`.
         return isClosed ? undefined : { severity: severityOf(facts), message, remedies, sinceMs };
       }
       const late = waitFinding(facts, swarm, (task) => isLate(task, swarm) && blockOf(task, swarm) === undefined);
@@ -171,6 +172,7 @@ export const serviceKinds = {
       const isShort = Reason === "tasks-missing" || (State === "failed" && Reason === "tasks-ended");
       const sinceMs = changedAtMs(facts, swarm);
       const isWaiting = State === "stalled" || facts.tasks.some(isDeferred);
+      // After a change, the orchestrator gets `refillMs` to fill an empty slot.
       if ((!isShort && !isWaiting) || Math.abs(swarm.nowMs - sinceMs) < refillMs) return undefined;
       const isUnplaced = isGlobal(spec) && facts.convergence.Total === 0;
       return {
@@ -187,6 +189,7 @@ export const serviceKinds = {
     about: "A task is still running a minute after the end of its stop grace period.",
     find({ service, tasks }, { view, nowMs }) {
       const dueMs = (task: Task): number => millis(task.meta?.updatedAt) + stopTimeoutMs(taskSpecOf(view, task), task);
+      // An unhealthy task does not count as running, but its container is still there.
       const isKept = (task: Task): boolean =>
         isUnhealthy(task) && view.table("node").get(task.nodeId)?.status?.state !== NodeState.DOWN;
       const task = tasks.find(

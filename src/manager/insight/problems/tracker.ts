@@ -25,7 +25,7 @@ const rescanMs = 1_000;
 const reuseMs = 200;
 /** Nodes, services and tasks from which a scan takes too long for one turn. */
 const turnsRowsMin = 100;
-/** Those from which problems are found only in the background. */
+/** The number of such rows from which problems are found only in the background. */
 const backgroundRowsMin = 10_000;
 /** Problems whose suggested fixes use a scheduling dry run. */
 const hintedMax = 20;
@@ -157,6 +157,7 @@ class ProblemTracker {
 
   #reusable(nowMs: number, state: string): Scan | undefined {
     const last = this.#last;
+    // A scan stays valid for longer in a larger swarm, and for at least `rescanMs` if nothing has changed.
     const validMs = Math.max(Math.floor(this.#rows / 1_000) * reuseMs, last?.state === state ? rescanMs : 0);
     return last && Math.abs(nowMs - last.swarm.nowMs) < validMs ? last : undefined;
   }
@@ -196,7 +197,9 @@ class ProblemTracker {
   }
 }
 
-/** Only the problems of services quote errors, so only they are worded again. */
+/**
+ * The problems for a reader who may not see all errors. Only those of services quote errors, so only they are redone.
+ */
 function* asSeenIn(visible: View, { found, swarm }: Scan): Generator<void, readonly Found[]> {
   using view = pinned(visible);
   const seen = { ...swarm, view };

@@ -22,6 +22,10 @@ import {
 } from "../../../store/index.ts";
 import type { ProblemReport } from "../problems/kind.ts";
 
+/**
+ * A path of a route that has one set of guards: access rules, such as a password. A guard is `lacking` if the proxies
+ * cannot enforce it, and the path then returns 404.
+ */
 type Part = SitePart<ServiceClaim & { readonly serviceId: string }>;
 
 /** The protection of one state of the swarm. */
@@ -45,6 +49,7 @@ export class ProtectionEvaluator {
       ...held.map(({ guard }) => guard.word),
       ...(this.#rows.get(route.name)?.isInMaintenance ? (["maintenance"] as const) : []),
     ];
+    // Guards that cover only some paths below the route are listed as partial.
     const inner = this.#partsOf(service, route).flatMap(({ guards, lacking }) => (lacking.length > 0 ? [] : guards));
     const all = new Map([...held, ...inner].map((each) => [`${each.guard.key} ${each.route}`, each]));
     const Protection = [...all.values()].map(

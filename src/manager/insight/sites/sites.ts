@@ -91,6 +91,8 @@ export class SiteEvaluator {
     for (const asked of siteClaimsOf(specOf(this.#view, service))) {
       const site = this.#allSites.get(asked.name);
       const isAsked = (each: ServiceClaim): boolean => each.service.id === service.id && each.path === asked.path;
+      // A claim is one service's route on a site. It is shadowed if another service has the same route and gets its
+      // requests.
       const claim = site?.claims.find(isAsked) ?? site?.shadowed.find(isAsked);
       if (site && claim) routes.push(this.#route(site, claim, routes[0]));
     }
@@ -116,6 +118,7 @@ export class SiteEvaluator {
       .map(({ from, to }) => ({ From: from, To: to }));
     this.#overlaps ??= Map.groupBy(overlapsOf([...this.#allSites.values()]), ({ loser }) => loser);
     const overlaps = this.#overlaps.get(claim) ?? [];
+    // The parts of this route whose requests go elsewhere, with those that no label asks for first.
     const Exceptions = overlaps
       .toSorted((a, b) => Number(a.isAsked) - Number(b.isAsked))
       .slice(0, exceptionsMax)

@@ -76,6 +76,7 @@ export class GroupFacts {
 
   /** Whether the task must be replaced on another node: its group is there, or its sidecar fits only there. */
   mustMove(task: Task): boolean {
+    // The task of a global service (slot 0) belongs to its node, and a job's task runs to its end.
     if (task.slot === 0 || !isOnNode(task) || isJob(this.#spec)) return false;
     const lacksRoom = (sidecar: Task): boolean => isLive(sidecar) && sidecar.wait?.fitsElsewhere === true;
     return this.#mustMove.getOrInsertComputed(
@@ -123,6 +124,7 @@ export class GroupFacts {
     if (boundVolumesOf(view, task).length > 0 || heldDirectoryOf(view, task)) return false;
     if (this.#mayTakeRoomOfOthers(task)) return false;
     const there = this.#tasksOn(node.id, task.slot);
+    // The new node has proven usable if the group's data is there, or a member has its container there.
     if (!target?.data && !there.some((each) => stateOf(each) >= TaskState.READY)) return false;
     if (this.#lacksDirectoryBeside(there, task)) return false;
     if (there.some(({ serviceId }) => serviceId === task.serviceId)) return true;
@@ -136,6 +138,8 @@ export class GroupFacts {
    * lacks a directory, and every further replacement would be placed here again. A withdrawn replacement shows that too.
    */
   #lacksDirectoryBeside(there: readonly Task[], task: Task): boolean {
+    // `groupEpoch` counts the group's changes of node. `filledFolders` are the slot's bind-mounted directories with
+    // content.
     const epoch = Math.max(-1, ...there.map(({ groupEpoch = 0 }) => groupEpoch));
     return [...this.#view.table("task").by("slot", slotKeyOf(task))].some(
       ({ nodeId, filledFolders, groupEpoch = 0 }) =>

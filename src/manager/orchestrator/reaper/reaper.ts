@@ -127,7 +127,8 @@ class ReapBatch {
     const nowMs = this.#nowMs;
     const excess =
       schedule && !isFull ? excessRunHistory(tasks, schedule, limit, nowMs) : excessHistory(tasks, limit, nowMs);
-    // A node removes a container with its task.
+    // A Compose project reuses a replica's container. A node removes a container with its task, so the task that has
+    // that container stays.
     const holder = keepsContainers(spec) ? holderIn(tasks) : undefined;
     for (const task of excess) if (task !== holder) this.#delete("task", task.id);
   }
@@ -138,6 +139,7 @@ class ReapBatch {
     this.rowsRead += 1 + revisions.length;
     const isUsed = (revision: Revision): boolean => {
       for (const _ of this.#tx.table("task").by("revision", revisionId(serviceId, revision.number))) return true;
+      // A release of the stack needs its revisions for a rollback.
       return isReleased(this.#tx, revision);
     };
     const service = this.#tx.table("service").get(serviceId);
@@ -165,6 +167,7 @@ function lifecycleChanged(row: Task, previous: Task): boolean {
   return (
     isTerminal(stateOf(row)) !== isTerminal(stateOf(previous)) ||
     isWanted(row) !== isWanted(previous) ||
+    // Such a task may take over the container of an earlier one, which can then be deleted.
     (row.identity !== undefined && stateOf(row) !== stateOf(previous)) ||
     row.desiredState !== previous.desiredState
   );

@@ -55,7 +55,7 @@ export class Cron extends LeaderLoop<LoopModules> {
       if (table === "service") this.#queueIfJob(row ?? previous);
       else if (table === "task") {
         const { serviceId = "" } = row ?? previous ?? {};
-        // A task with an outage may bring the news of a lost run.
+        // A run is lost if its only attempt was on a node that went Down. That task may yet report the real result.
         if (this.#runs.has(serviceId) || (row?.outage && row.jobIteration !== undefined)) this.#queued.add(serviceId);
       } else if (table === "node") for (const id of this.#runs.keys()) this.#queued.add(id);
     }
@@ -100,9 +100,11 @@ export class Cron extends LeaderLoop<LoopModules> {
 
   #decide(view: View, id: string): Decision {
     const service = view.table("service").get(id);
+    // This also forgets the run of a service that is gone, so it comes before the checks.
     const ageMs = this.#runAgeMs(id, service);
     const settings = service && scheduleSettingsOf(specOf(view, service));
     if (service === undefined || settings === undefined) return {};
+    // A job that is stopped, or not started yet after a migration, has no runs.
     if (!activityOf(service).startsTasks) return {};
     const nowMs = this.modules.clock.now();
     const tasks = () => view.table("task").by("service", id);
