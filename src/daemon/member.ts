@@ -161,10 +161,12 @@ export class Member {
     return this.#worker.networkFaults;
   }
 
+  /** Warnings about conflicts with Docker's own swarm mode on this host. */
   get dockerConflicts(): readonly string[] {
     return this.#worker.dockerConflicts;
   }
 
+  /** The containers on this engine that belong to another node or another swarm. */
   get leftovers(): readonly Leftover[] {
     return this.#worker.leftovers;
   }
@@ -188,10 +190,12 @@ export class Member {
     return this.#worker.attacher;
   }
 
+  /** The container's last pause for a backup. */
   lastPause(containerId: string): ReturnType<Worker["lastPause"]> {
     return this.#worker.lastPause(containerId);
   }
 
+  /** Keeps a stopped Compose container from being restarted, or ends that. False: nothing changed. */
   setHold(containerId: string, isHeld: boolean, signal: AbortSignal): Promise<boolean> {
     return this.#worker.setHold(containerId, isHeld, signal);
   }
@@ -304,6 +308,7 @@ export class Member {
     try {
       await this.#leaveConsensus();
     } catch (error) {
+      // Without `force` the node stays a member, and follows changes of its role again.
       this.#isLeaving = force;
       if (!force) throw error;
       // @log The manager left without a quorum. Remove it on another manager with `node demote` and `node rm`.
@@ -366,7 +371,7 @@ export class Member {
     );
   }
 
-  /** member → duplicate: nothing here acts for the node any more. `swarm leave` ends this state. */
+  /** Another host runs as this node, such as a cloned VM. This host stops acting for the node until `swarm leave`. */
   #becomeDuplicate(duplicateError: string): void {
     this.#state = undefined;
     // If the disk is full, the leader refuses the next daemon again.
@@ -388,7 +393,7 @@ export class Member {
     });
   }
 
-  /** As the leader last said. */
+  /** The volumes and directories whose data lives on this node, as the leader last reported. */
   get onlyCopies(): readonly string[] {
     return this.#state?.onlyCopies ?? [];
   }
@@ -399,12 +404,14 @@ export class Member {
     if (reason && !tooOldManagersIn(this.#state)) this.#modules.log.error("the managers are too old", { reason });
     this.#state = state;
     const { bootId, sessionBootId } = this.membership;
-    // A full disk must not end the node. The record's next write stores the field too.
+    // Records that a leader has accepted this node since the host booted. A full disk must not end the node, and the
+    // record's next write stores the field too.
     if (bootId !== sessionBootId)
       this.#modules.record.change((known) => ({ ...known, sessionBootId: bootId })).catch(() => undefined);
     this.#alternateAddresses.follow(
       state.managers,
       this.#modules.connector.last,
+      // The leader sets this only in a large swarm.
       state.reconnectSpreadMs !== undefined,
     );
     this.#modules.connector.follow(state);

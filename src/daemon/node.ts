@@ -91,10 +91,14 @@ export class LocalNode implements SwarmNode {
     return this.#phase.kind === "active" ? this.#phase.member : undefined;
   }
 
+  /** The volumes and directories whose data lives on this node. */
   onlyCopies(): readonly string[] {
     return this.member?.onlyCopies ?? [];
   }
 
+  /**
+   * Whether this member has no session with a manager. A clone of another node never gets one, so it does not count.
+   */
   isStranded(): boolean {
     return this.member?.isConnected === false && this.member.membership.duplicateError === undefined;
   }
@@ -138,10 +142,12 @@ export class LocalNode implements SwarmNode {
     return this.member?.attacher;
   }
 
+  /** The container's last pause for a backup. One before the daemon's start is unknown, so it counts as ending then. */
   lastPause(containerId: string): ReturnType<Member["lastPause"]> {
     return this.member?.lastPause(containerId) ?? { atMs: this.#startedAtMs, isOver: true };
   }
 
+  /** Keeps a stopped Compose container from being restarted, or ends that. False: nothing changed. */
   async setHold(containerId: string, isHeld: boolean, signal: AbortSignal): Promise<boolean> {
     return (await this.member?.setHold(containerId, isHeld, signal)) ?? false;
   }
@@ -158,6 +164,7 @@ export class LocalNode implements SwarmNode {
     return this.member?.tooOldManagers;
   }
 
+  /** Read-only access to this manager's own copy of the swarm's state, which needs no leader. */
   localControl(): Control | undefined {
     const manager = this.member?.manager;
     return manager?.caughtUpStore && manager.localControl;
@@ -186,6 +193,7 @@ export class LocalNode implements SwarmNode {
   async restore(options: RestoreOptions, backup: AsyncIterable<Uint8Array>): Promise<string> {
     const { starter } = this.#modules;
     const { member } = this;
+    // This node is a worker: it runs no manager.
     if (member?.supervisor.state === "no") return this.#restoreOnWorker(member, options, backup);
     return this.#createSwarm(options.advertiseAddr, "swarm restored", (signal) =>
       starter.restore(options, backup, signal),
@@ -259,6 +267,7 @@ export class LocalNode implements SwarmNode {
     const { state, starter, log } = this.#modules;
     if (known.raftId === undefined) throw new SwarmError("FailedPrecondition", texts.notManager);
     const quorum = this.quorum();
+    // Another manager is alive and only refuses this one's connections, so a new cluster would split the swarm.
     const refusal = quorum && refusalText(quorum);
     if (refusal)
       throw new SwarmError("FailedPrecondition", `${refusal} To force a new cluster, stop that daemon first.`);
@@ -287,6 +296,7 @@ export class LocalNode implements SwarmNode {
    */
   async join(options: JoinOptions): Promise<void> {
     const { member } = this;
+    // A disconnected member may repeat the join with its own swarm's token, to learn a manager's new address.
     if (member && this.isStranded() && member.onlyAddsAddress(options))
       return this.#reconnect(member, options.remoteAddrs);
     this.#becomePending(options.advertiseAddr);
@@ -362,6 +372,7 @@ export class LocalNode implements SwarmNode {
     const phase = this.#phase;
     if (phase.kind !== "locked") throw new SwarmError("AlreadyExists", texts.notLocked);
     await this.#modules.starter.unlock(parseUnlockKey(key));
+    // Another request may have unlocked the node, or made it leave, in the meantime.
     if (this.#phase !== phase) throw new SwarmError("AlreadyExists", texts.notLocked);
     this.#modules.log.info("node unlocked");
     await new Promise<void>((resolve) => {
@@ -453,7 +464,7 @@ export class LocalNode implements SwarmNode {
     const { signal } = this.#attempt;
     if (this.member !== member || signal.aborted) return;
     this.#setPhase({ kind: "pending", nodeAddr: member.membership.advertiseAddr });
-    // The start reports a part that has not stopped.
+    // A failure to stop is ignored here. If a part still runs, the next start fails and reports it.
     this.#startSettled = member.stop().catch(() => undefined);
     await this.#startSettled;
     if (!signal.aborted) await this.resume();

@@ -107,6 +107,7 @@ export class MemberStarter {
     const others = { managers: [advertiseAddr], peers: [], isForcing: true, followedDevice: undefined };
     const record = this.#newRecord({ ...membership, ...addresses, ...others, duplicateError: undefined });
     const stored = await this.#loadStoredIdentity();
+    // This host was found to be a clone of a manager. It may take over only if the original no longer responds.
     const original = membership.duplicateError && (await findOriginal(membership, stored.identity.current, signal));
     if (original)
       throw new SwarmError(
@@ -263,12 +264,14 @@ export class MemberStarter {
    * works as a worker meanwhile.
    */
   async resume(membership: SwarmMembership, signal: AbortSignal): Promise<Member> {
-    // Removes the remains of a manager after a crash: a worker has no keys that could be locked.
+    // Only a manager has a Raft ID. A crash during a demotion may leave its log and keys, which must not lock a worker.
     if (membership.raftId === undefined) await this.#modules.state.removeLog();
     const { identity, keyRing } = await this.#loadStoredIdentity();
     if (membership.raftId === undefined && !isManager(identity.role)) await this.#modules.state.removeManager();
     signal.throwIfAborted();
     const record = this.#newRecord(membership);
+    // After a reboot, this host may be a clone of a manager that still runs, such as a restored VM snapshot. A clone
+    // starts no manager, because two Raft members would then vote under one ID.
     if (membership.raftId !== undefined && membership.bootId !== this.#options.bootId)
       await markIfDuplicate(record, identity, signal);
     if (record.current.duplicateError !== undefined)

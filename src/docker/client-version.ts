@@ -13,6 +13,7 @@ type Model = Readonly<Record<string, unknown>>;
 
 /** The spec without the fields that Docker ignores when a client of this version sends them. */
 export function withoutIgnoredFields(spec: ServiceSpec, version: ApiVersion): ServiceSpec {
+  // 1.46 added the newest of these fields, so later clients lose nothing.
   return isBelow(version, "1.46")
     ? (dropIgnoredFields(serviceSpec, spec as unknown as Model, version) as unknown as ServiceSpec)
     : spec;
@@ -21,6 +22,7 @@ export function withoutIgnoredFields(spec: ServiceSpec, version: ApiVersion): Se
 function dropIgnoredFields(table: AnyTable, value: Model, version: ApiVersion): Model {
   return mapFields(table, value, (field, existing) => {
     if (existing === undefined) return existing;
+    // Reading from an empty object gives the field's zero value.
     if (field.isIgnoredBefore && isOlder(version, field)) return field.read(Reader.none, field.name);
     const inner = field.table;
     return inner ? mapOneOrMany(existing, (part) => dropIgnoredFields(inner, part, version)) : existing;
@@ -50,7 +52,10 @@ export function preserveServiceFields(asked: ServiceSpec, stored: ServiceSpec, v
   return isJob && isBelow(version, "1.41") ? { ...kept, mode: stored.mode } : kept;
 }
 
-/** `--replace-changed` was given for one version of the files, so a mount does not keep it for another. */
+/**
+ * `--replace-changed` lets a deploy's project files overwrite edits on the node. That consent covers one version of the
+ * files, so it is dropped from each mount for which the request has other files.
+ */
 function withoutOutdatedReplace(stored: ServiceSpec, asked: ServiceSpec): ServiceSpec {
   const { task } = stored;
   if (!task?.container?.mounts.some(({ replaceChanged }) => replaceChanged)) return stored;
@@ -88,6 +93,7 @@ function preserveNewerFields<T extends object>(table: AnyTable, asked: T, stored
   return mapFields(table, asked as Model, (field, sent) => {
     const existing = (stored as Model)[field.at];
     if (isUnset(field, existing)) return sent;
+    // Docker's clients do not know Skep's own fields, whatever their version.
     if (field.isSkepOnly) return sent ?? existing;
     if (isOlder(version, field)) return isUnset(field, sent) ? existing : sent;
     return field.table ? preserveInStruct(field, field.table, sent, existing as Model, version) : sent;
@@ -104,7 +110,10 @@ function preserveInStruct(
   if (Array.isArray(existing))
     return preserveInList(table, sent as readonly Model[], existing as readonly Model[], version);
   if (sent !== undefined) return preserveNewerFields(table, sent as Model, existing, version);
+  // The client left out the whole struct. An atomic one, such as a health check, is then removed with all its fields.
+  // Any other struct is emptied, and stays only if it has a field that the client does not know.
   if (isAtomic) return undefined;
+  // `go` is the field's type in Docker's source, and `at` its name in the stored spec.
   const pointers = Object.values(table.fields).flatMap(({ at, go }) => (go.startsWith("*") ? [at] : []));
   const empty = Object.fromEntries(
     Object.entries(existing).map(([key, value]) => [key, pointers.includes(key) ? undefined : zeroLike(value)]),
@@ -127,7 +136,7 @@ function preserveInList(
   });
 }
 
-/** The fields that identify a mount, port, network or authority. */
+/** The fields that identify a mount, port, network or external CA. */
 function identityOf({ type, source, target, protocol, targetPort, publishedPort, url }: Model): string {
   return JSON.stringify([type, source, target, protocol, targetPort, publishedPort, url]);
 }

@@ -26,7 +26,9 @@ export const applyComposeDefaults: Difference = (given, owner, fixedAddresses) =
 /** `owner`: the service that a `pre_start` step precedes, or else the service itself. */
 type Difference = (spec: ServiceSpec, owner: ServiceSpec, fixedAddresses: readonly string[]) => ServiceSpec;
 
-/** A value from the file always wins. Literal braces are apart, because they also skip the validation of templates. */
+/**
+ * Each key states what Compose does, and its function makes a service do the same. A value from the file always wins.
+ */
 const differences: Readonly<Record<string, Difference>> = {
   "later deploys apply this table too": (spec) => withLabels(spec, { [defaultsLabel]: "compose" }),
 
@@ -38,7 +40,8 @@ const differences: Readonly<Record<string, Difference>> = {
       ? withLabels(spec, { [clientAddressLabel]: "strict" })
       : spec,
 
-  // With "none", a server would not return after the loss of its host. Many servers also exit with 0 on `docker stop`.
+  // The condition is "on-failure", because with "none" a server would not return after the loss of its host. Many
+  // servers exit with 0 on `docker stop`, so the label makes that count as a failure.
   "exit code 0 is final": (spec) =>
     spec.TaskTemplate.RestartPolicy || isJob(spec)
       ? spec
@@ -46,7 +49,7 @@ const differences: Readonly<Record<string, Difference>> = {
           RestartPolicy: { Condition: "on-failure", MaxAttempts: 0 },
         }),
 
-  // The check may come from the image. A job has no use for its result.
+  // An unhealthy task keeps running and gets traffic. A job has no use for a check, so even the image's is turned off.
   "a health check only reports": (spec) =>
     withContainer(
       spec,
@@ -68,7 +71,8 @@ const differences: Readonly<Record<string, Difference>> = {
         })
       : spec,
 
-  // On a step, the label says that its image may fill the service's volumes after `down`.
+  // The next task reuses the volume. A `pre_start` step gets the label only if it has its service's image, which may
+  // then fill the service's volumes after `down`.
   "an anonymous volume outlives its container": (spec, owner) =>
     spec.TaskTemplate.ContainerSpec?.Image === owner.TaskTemplate.ContainerSpec?.Image
       ? withLabels(spec, { [anonymousLabel]: "retain" })
@@ -100,6 +104,9 @@ function withLabels(spec: ServiceSpec, defaults: Labels): ServiceSpec {
   return { ...spec, Labels: { ...defaults, ...spec.Labels } };
 }
 
+/**
+ * Whether the file decides where the service runs, or asks for several tasks. It then stays out of the project's group.
+ */
 function hasOwnPlacement(spec: ServiceSpec): boolean {
   const { Labels, TaskTemplate } = spec;
   const { Constraints, Preferences, MaxReplicas } = TaskTemplate.Placement ?? {};

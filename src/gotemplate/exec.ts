@@ -37,7 +37,7 @@ export function execute(nodes: readonly TemplateNode[], data: unknown, options: 
 type Flow = "on" | "break" | "continue";
 type Variable = { readonly name: string; value: unknown };
 type Place = { readonly pos: number; readonly context: string };
-/** A missing last argument differs from an undefined one. */
+/** The value piped into a command as its last argument, as in `.Name | upper`. It is boxed, as it may be undefined. */
 type Final = { readonly value: unknown } | undefined;
 
 class Execution {

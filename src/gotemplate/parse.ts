@@ -134,6 +134,7 @@ class Parser {
     });
   }
 
+  /** Parses `$x :=`, `$x =` or, in a range, `$i, $x :=`. Consumes nothing if the pipeline begins otherwise. */
   private parseDeclaration(context: string): { names: string[]; assigns: boolean } {
     const start = this.at;
     const names: string[] = [];

@@ -29,7 +29,9 @@ export interface AlternateAddressesModules {
   readonly alternateAddresses: Map<string, string>;
   /** The node id of the manager that answers at the address. */
   readonly managerAt: (addr: string, signal: AbortSignal) => Promise<string | undefined>;
-  /** A manager that has met no leader outside its network does not know its public address, but its peers do. */
+  /**
+   * The hosts at which this node's tunnels reach the manager. They may include a public address that it does not know.
+   */
   readonly tunnelHostsOf: (nodeId: string) => readonly string[];
   readonly isConnected: () => boolean;
 }
@@ -51,7 +53,7 @@ export class AlternateAddresses {
     return this.#known.find((manager) => manager.nodeId === nodeId)?.worked.map(hostOf) ?? [];
   }
 
-  /** Takes the leader's list. `dialled`: the address of the session. `isLarge`: not all nodes may ask at once. */
+  /** Stores the leader's list of managers. `dialled`: the address of this node's session. `isLarge`: a large swarm. */
   follow(managers: readonly ManagerPeer[], dialled: string | undefined, isLarge: boolean): void {
     const next = managers.map(({ nodeId, addr, other }) => {
       const known = this.#known.find((manager) => manager.nodeId === nodeId);
@@ -68,6 +70,8 @@ export class AlternateAddresses {
     const isNewAddress = !isListed && dialled !== undefined && dialled !== this.#unlisted;
     if (!hasChanged && !isNewAddress) return;
     if (!isListed) this.#unlisted = dialled;
+    // A new list triggers a check, except in a large swarm, where all nodes would dial the managers at once. A session
+    // at an unlisted address always does, to find out which manager that address belongs to.
     this.#isDue ||= !isLarge || !isListed;
     if (this.#isDue) this.#wake.notify();
   }
@@ -88,6 +92,7 @@ export class AlternateAddresses {
     const { clock, record, isConnected } = this.#modules;
     for (let checkedAtMs = clock.monotonic(); ;) {
       await this.#wake.waitAtMost(clock, checkMs.lost, signal);
+      // Only a manager has a Raft ID. It must reach all other managers, so it checks even while it has a session.
       const isManagerDue = record.current.raftId !== undefined && clock.monotonic() >= checkedAtMs + checkMs.manager;
       if (!this.#isDue && !isManagerDue && isConnected()) continue;
       this.#isDue = false;
@@ -107,6 +112,7 @@ export class AlternateAddresses {
     const current = alternateAddresses.get(addr) ?? addr;
     if (all.length === 1) return;
     if (current === addr && (await answers(addr))) return;
+    // All addresses are dialled at once, but their results are read in order of preference.
     const tries = all.map((each) => ({ each, answer: answers(each) }));
     for (const { each, answer } of tries) {
       if (!(await answer)) continue;

@@ -55,6 +55,7 @@ export class Connector {
   #leader: string | undefined;
   /** The manager of the last session. */
   #last: string | undefined;
+  /** The reconnect spread: in a large swarm, the time over which nodes spread their dials. The leader sets it. */
   #spreadMs = 0;
   /** The dials since a leader last sent its state. */
   #dials = 0;
@@ -141,6 +142,7 @@ export class Connector {
     const { addrs, holdMs } = this.#nextDial();
     this.#dials += 1;
     if (addrs.length === 0) throw new SwarmError("Unavailable", "no other manager of the swarm is known");
+    // Set once a manager responds that it knows no leader, which says more than another manager's silence.
     let isLeaderless = false;
     const redirect = new AbortController();
     try {
@@ -161,6 +163,7 @@ export class Connector {
         },
       });
       this.#last = addr;
+      // The manager may freeze before its first message. Until that arrives, the others are asked who leads.
       return watchWelcome(opened, {
         clock,
         signal,
@@ -181,6 +184,7 @@ export class Connector {
    */
   #nextDial(): { readonly addrs: readonly string[]; readonly holdMs: number } {
     const { own, random } = this.#modules;
+    // Only a worker's first dial is spread. A worker has no manager address of its own.
     const isSpread = this.#dials === 0 && this.#spreadMs > 0 && own().addr === "";
     if (!isSpread || this.#last === undefined) return { addrs: this.#candidates(), holdMs: 0 };
     return { addrs: [...new Set([this.#last, ...this.#candidates()])], holdMs: random.next() * this.#spreadMs };

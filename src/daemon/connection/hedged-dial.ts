@@ -31,13 +31,13 @@ export interface HedgedDialOptions<Opened extends Closable> {
   readonly clock: Clock;
   /** After this time without a response the next address is dialled, too. */
   readonly hedgeDelayMs: number;
-  /** The swarm's reconnect spread. It is added to the longest wait before another address is asked. */
+  /** The time over which a large swarm's nodes spread their reconnects. It is added to `hedgeDelayMaxMs`. */
   readonly spreadMs?: number;
   /** Until then, only the first address is dialled, even if it fails. */
   readonly holdMs?: number;
   /** Aborting it also ends the opened connection. */
   readonly signal: AbortSignal;
-  /** It must have a bound of its own. */
+  /** It must time out by itself. */
   readonly open: (addr: string, signal: AbortSignal) => Promise<Opened>;
   /**
    * Called for each address that did not open. Returns the address that it named; "" when it answered that it knows
@@ -147,6 +147,7 @@ class HedgedDialer<Opened extends Closable> {
     const redirectAddr = this.#options.failed(addr, error);
     if (redirectAddr && this.#followRedirect(redirectAddr)) return;
     if (this.#remaining.length > 0) return this.#next();
+    // If this manager knows no leader (""), the caller hears that at once, unless a named leader is being dialled.
     const isWorthWaiting = this.#inFlight.size > 0 && (redirectAddr !== "" || this.#isDialingRedirect);
     if (isWorthWaiting) return this.#armHedgeTimer(true);
     this.#end();

@@ -90,7 +90,7 @@ export class NodeIdentity implements CredentialSource {
     return () => this.#listeners.delete(fn);
   }
 
-  /** False when another root signs now than the root that signed the current certificate. */
+  /** Whether the certificate comes from the root that signs new ones, which is the first of the trusted roots. */
   get hasCurrentIssuer(): boolean {
     return this.#credentials.root.startsWith(this.#credentials.issuer);
   }
@@ -130,6 +130,8 @@ export class NodeIdentity implements CredentialSource {
         failures += 1;
         problemLog.failed({ reason: messageOf(error), validUntil: new Date(this.notAfterMs).toISOString() });
         const store = issuers.store?.();
+        // A last resort for a manager, which has the CA's key in its store. It never overrides another manager's
+        // refusal.
         const canSelfRenew = !this.isValidNow && !isRejection(error) && failures >= selfRenewAfterFailures;
         if (store && canSelfRenew && (await this.#selfRenew(store))) failures = 0;
         else this.#renewIn(renewalRetryMs(failures, this.isValidNow, random));
@@ -223,6 +225,7 @@ export class NodeIdentity implements CredentialSource {
   /** The time until the renewal. It is 0 once the certificate is invalid, as after a clock that was ahead. */
   get #leftMs(): number {
     const { clock } = this.#modules;
+    // A retry that was planned when the certificate was already invalid keeps its delay, or the loop would spin.
     if (!this.isValidNow && this.#next?.wasValid !== false) return 0;
     return this.#next ? this.#next.atMs - clock.monotonic() : this.#dueMs - clock.now();
   }

@@ -17,7 +17,9 @@ export class RootFollower {
   readonly #modules: RootFollowerModules;
   readonly #wake = new Wake();
   readonly #problemLog: ProblemLog;
+  /** The root certificates that the leader wants this node to trust, as one PEM text. */
   #roots = "";
+  /** Workers renew at a random moment within this time, so that they do not all call the leader at once. */
   #spreadMs = 0;
 
   constructor(modules: RootFollowerModules) {

@@ -26,7 +26,7 @@ export class ManagerSource {
     this.#managers = managers;
   }
 
-  /** Reads an image's manifests. The index is the one that the id was derived from. */
+  /** Reads an image's manifests. The first is its index, whose hash must match the digest in `imageId`. */
   async manifests(imageId: string, signal: AbortSignal): Promise<ImageManifests> {
     const tooLong = (): SwarmError => new SwarmError("Unknown", "the manifests are too large");
     const reasons: string[] = [];
@@ -60,6 +60,7 @@ export class ManagerSource {
       } catch (error) {
         signal.throwIfAborted();
         reasons.push(this.#failed(addr, error));
+        // `Z_…` is an error of zlib, so the manager's file is corrupt. After any other error, the next manager resumes.
         if (!(error as NodeJS.ErrnoException).code?.startsWith("Z_")) continue;
         await this.#reportDamage(addr, imageId, digest, signal);
         // The bytes so far may be wrong, so the engine must begin again.

@@ -16,7 +16,7 @@ const connectionsMax = 256;
 
 interface Pull {
   readonly imageId: string;
-  /** By digest, and the index also by the engine's tag. */
+  /** The JSON of each manifest by its digest. The image index is also under its tag, the hex part of `imageId`. */
   readonly manifests: ReadonlyMap<string, string>;
   readonly blobs: readonly ImageBlob[];
   readonly signal: AbortSignal;

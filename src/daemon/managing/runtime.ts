@@ -118,7 +118,9 @@ export class ManagerRuntime {
       await runtime.#server.listen();
       await runtime.manager.start();
       runtime.#isLoaded = true;
+      // The whole log has been read, so it is known which old encryption keys nothing needs.
       await modules.keys.forgetUnused();
+      // The flag says that a new manager's Raft log is still empty. `record` is this node's membership file.
       if (modules.record.current.isJoining) await modules.record.change(withoutJoiningFlag);
       runtime.#scope.start("node keys", (signal) => runtime.#newAutolockReconciler().run(signal));
       runtime.#scope.start("own certificate", (signal) => runtime.#renewUnrecordedCertificate(signal));
@@ -139,7 +141,7 @@ export class ManagerRuntime {
     return this.manager.raftStatus.leader !== undefined;
   }
 
-  /** Whether it is the only voter. */
+  /** Whether the Raft cluster has no other member. */
   get isAlone(): boolean {
     const { voters, learners } = this.manager.membership;
     return voters.length + learners.length <= 1;
@@ -232,6 +234,7 @@ export class ManagerRuntime {
     );
   }
 
+  /** Has the leader replace a certificate that this manager issued to itself while there was no leader. */
   #renewUnrecordedCertificate(signal: AbortSignal): Promise<never> {
     const { clock, identity } = this.#modules;
     const recorded = (): string | undefined =>
@@ -245,6 +248,7 @@ export class ManagerRuntime {
     return new AutolockReconciler({ ...this.#modules, store: this.manager.store });
   }
 
+  /** Authenticates the API clients that connect to the manager's port with a credential. */
   #newGate(api: ClientApi): AccessGate {
     const { record } = this.#modules;
     const { store } = this.manager;
@@ -316,6 +320,7 @@ export class ManagerRuntime {
 
   async #maintainMembership(replaced: ManagerRuntimeOptions["onReplaced"], signal: AbortSignal): Promise<never> {
     const { record } = this.#modules;
+    // The user ran `swarm init --force-new-cluster`, and this manager has not led since.
     if (record.current.isForcing) {
       // The other managers are marked as removed when this manager becomes the leader.
       await this.manager.untilLeading(signal);
@@ -335,6 +340,7 @@ export class ManagerRuntime {
         join: (until) => {
           const request = { raftId: this.#raftId, addr: record.current.advertiseAddr, level: newestLevel };
           const { leading } = this.manager;
+          // A leader registers itself directly, unless another manager says that it was removed.
           if (leading && this.#removedBy === undefined) return leading.members.join(record.current.nodeId, request);
           return this.#callManagersInOrder((addr, each) => joinMembers(addr, identity.current, request, each), until);
         },
@@ -402,8 +408,8 @@ function raftCalls(raftId: number, manager: Manager): RaftCalls {
 }
 
 /**
- * Whether the node is not a manager, and is not asked to be one. The leader knows every node, so one that it does not
- * know was removed.
+ * Whether the node is not a manager, and is not asked to be one. An unknown node counts as a worker only on the leader,
+ * where it must have been removed. A follower may just not have heard of it yet.
  */
 function isWorker(nodeId: string, { store, leading }: Manager): boolean {
   const node = store.table("node").get(nodeId);

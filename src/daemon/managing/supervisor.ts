@@ -91,7 +91,7 @@ export class ManagerSupervisor {
     this.#failureChanged = listener;
   }
 
-  /** The values of NodeState. */
+  /** `no`: this node runs no manager. `starting`: it should, but the manager is broken or does not vote yet. */
   get state(): "no" | "starting" | "ready" {
     if (!this.#shouldRun || this.#isDuplicate) return "no";
     return this.#runtime?.isReady ? "ready" : "starting";
@@ -102,6 +102,7 @@ export class ManagerSupervisor {
     this.#wake.notify();
   }
 
+  /** Whether another host runs as this same node, as after a VM was cloned. This one must not act as a manager. */
   get #isDuplicate(): boolean {
     return this.#modules.record.current.duplicateError !== undefined;
   }
@@ -113,8 +114,8 @@ export class ManagerSupervisor {
   }
 
   /**
-   * off, or running → broken: the runtime is stopped and later started again, with a growing delay. One that is being
-   * ended is not started again.
+   * Records that the runtime broke or failed to start. `run` stops it and starts it again after a growing delay, unless
+   * the node is no longer a manager.
    */
   reportFailure(error: unknown): void {
     const { clock, random, log } = this.#modules;
@@ -224,8 +225,7 @@ export class ManagerSupervisor {
   }
 
   /**
-   * no manager → a manager with its own raft id, an empty log and a new key. This is on disk before anything else
-   * happens.
+   * Prepares a new manager: its own Raft ID, an empty log and a new key. This is on disk before anything else happens.
    */
   async #assignRaftId(bootstrap: Bootstrap, signal: AbortSignal): Promise<void> {
     const { random, record, keyRing } = this.#modules;
@@ -261,7 +261,7 @@ export class ManagerSupervisor {
     );
   }
 
-  /** manager → none. All files of the manager are removed. */
+  /** Stops the manager and deletes its Raft log and keys. */
   async #removeManager(): Promise<void> {
     const { record, state, keyRing, identity, log } = this.#modules;
     this.#isReplaced = false;
@@ -269,6 +269,7 @@ export class ManagerSupervisor {
     if (record.current.raftId === undefined) return;
     await keyRing.discardKeys(() => identity.rewriteKey());
     await record.change(withoutManager);
+    // A manager that is about to rejoin keeps its stored images, because it may have the only copy of one.
     await (this.#shouldRun ? state.removeLog() : state.removeManager());
     log.info("this node left the raft cluster");
   }

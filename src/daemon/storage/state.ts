@@ -60,7 +60,7 @@ export interface State {
   setMembership(membership: SwarmMembership): Promise<void>;
   /** Removes the log, its key and the stored images, because the node is no longer a manager. */
   removeManager(): Promise<void>;
-  /** Removes the log and its key, because the manager becomes another member. It may have an image's only copy. */
+  /** Removes the Raft log and its key before the manager rejoins. Stored images stay, as it may have the only copy. */
   removeLog(): Promise<void>;
   /** Forgets the swarm: certificates, log and tasks. If a crash cuts this short, the next start finishes it. */
   clear(): Promise<void>;

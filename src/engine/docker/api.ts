@@ -12,9 +12,13 @@ import { object, text } from "./json.ts";
 import { Liveness } from "./liveness.ts";
 import { negotiateApiVersion } from "./version.ts";
 
+/**
+ * `quick`: the call needs no work, so it has a short timeout. During other calls, pings check that the engine lives.
+ */
 type Request = Omit<Call, "quick"> & { readonly quick?: boolean };
 
 export class EngineApi {
+  /** Extra time for each response. The worker sets it from the swarm's heartbeat period. */
   slackMs = 0;
   readonly address: SocketAddress;
   readonly clock: Clock;

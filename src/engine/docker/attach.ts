@@ -14,7 +14,7 @@ import { object } from "./json.ts";
 
 /** The default keys would swallow Ctrl-P, with which a shell recalls a line. */
 const detachKeys = "ctrl-^,ctrl-@,ctrl-^,ctrl-@,ctrl-^,ctrl-@";
-/** More than the engine and the kernel hold of a program that has ended. */
+/** More than the unread output that the engine and the kernel can buffer for a program that has ended. */
 const restBytesMax = 16 * 1024 * 1024;
 const lookEveryMs = 200;
 
@@ -31,6 +31,7 @@ export async function attach(
   const query = { stream: 1, stdout: 1, stderr: 1, stdin: Number(hasInput), detachKeys };
   const connection = await calls.upgrade(path`/containers/${id}/attach`, { ...call, query });
   const { socket } = connection;
+  // The start follows the attach, so that no output is missed. `start` returns undefined if it happened earlier.
   const starting = start();
   await starting;
   const { Running, Pid } = await state();
@@ -38,6 +39,7 @@ export async function attach(
   if (!starting && !Running) throw new SwarmError("FailedPrecondition", "the command is not running");
   readRestAfterExit(socket, Number(Pid), calls);
   const streams = streamsOf(connection, config);
+  // If the connection breaks, the guard kills the container, so that it does not take half of its input for the whole.
   const guard = () => guardContainer(socket, calls.address, id);
   return {
     ...streams,

@@ -75,7 +75,9 @@ export class DockerEngine implements Engine {
   readonly #images: ImageInspector;
   readonly #users: ImageUsers;
   readonly #serveImage: ServeImage | undefined;
-  /** They change only when the engine restarts, which ends its stream of events. */
+  /**
+   * The engine's default log driver and options. They change only when it restarts, which ends its stream of events.
+   */
   #logDefaults: LogConfig | undefined;
   #lastLogCheck: Promise<unknown> = Promise.resolve();
 
@@ -138,11 +140,15 @@ export class DockerEngine implements Engine {
     signal: AbortSignal,
     platform?: string,
   ): Promise<void> {
+    // An image that the managers store has no registry, so this node serves it to the engine during the pull.
     const id = storedImageId(image);
     const pull = (auth: string): Promise<void> => pullImage(this.#api, image, auth, onProgress, signal, platform);
     return id !== undefined && this.#serveImage ? this.#serveImage(id, pull, signal) : pull(registryAuth);
   }
 
+  /**
+   * The engine shows its default log options only on a container, so the first call creates a temporary one, `name`.
+   */
   async logDefaults(name: string, image: string, signal: AbortSignal): Promise<LogConfig> {
     if (this.#logDefaults) return this.#logDefaults;
     // A daemon that ended during the check has left the container.
@@ -173,6 +179,8 @@ export class DockerEngine implements Engine {
   async create(name: string, { Platform, ...config }: CreateContainer, signal: AbortSignal): Promise<string> {
     const version = await this.#api.negotiateVersion(signal);
     rejectUnsupportedOptions(config, version);
+    // These steps work around limits of the engine. An older one takes only one network, so the others are joined
+    // later.
     const named = await withNamedNetworkMode(this.#api, await withShortImageMounts(this.#api, config, signal), signal);
     const joinPlan = planNetworkJoins(
       { ...withCreatingBinds(named, version), Image: engineNameOf(config.Image) },
@@ -185,6 +193,7 @@ export class DockerEngine implements Engine {
     return id;
   }
 
+  /** Creates a symbolic link in the container by uploading a tar archive. */
   async link(id: string, linkPath: string, target: string, signal: AbortSignal): Promise<void> {
     const headers = { "Content-Type": "application/x-tar" };
     const request = { what: `make the link ${linkPath} in ${id}`, signal, headers, boundMs: bounds.workMs };
@@ -308,6 +317,7 @@ export class DockerEngine implements Engine {
     return items(parseListing(answer.body, "list containers")).map(parseContainerSummary);
   }
 
+  /** Whether a stop or crash of the engine ended the container. "none": it ended by itself. Undefined: unknown. */
   async outageOf(id: string, signal: AbortSignal, hadLiveRestore = true): Promise<Outage | undefined> {
     const what = `the end of ${id}`;
     const info = await this.#api.send("GET", "/info", { what, signal, quick: true });

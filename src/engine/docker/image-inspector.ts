@@ -28,6 +28,7 @@ export class ImageInspector {
     const request = { what: `image ${image}`, signal, quick: true };
     const answer = await ignoreNotFound(this.#api.send("GET", path`/images/${lookupName(image)}/json`, request));
     const json = answer && object(tryParseJson(answer.body));
+    // An empty `Os` shows that the engine omitted the config. It is then read from a temporary container.
     if (json?.["Os"] !== "") return json;
     const id = text(json["Id"]);
     const config = this.#configs.getOrInsertComputed(id, () => this.#containerConfig(image, id));

@@ -29,8 +29,10 @@ export class ImageUsers {
 
   async resolve(query: UserQuery, signal: AbortSignal): Promise<UserIds | undefined> {
     const image = object(await this.#calls.inspectImage(query.image, signal));
+    // A task that already has a container can do without its image, whose tag may have been removed since.
     if (!image["Id"] && !query.hasContainer) throw new SwarmError("NotFound", `No such image: ${query.image}`);
     const user = query.user || text(object(image["Config"])["User"]);
+    // Root ("" or "0") and numeric IDs such as "1000:1000" need no files. Without the image there are none to read.
     if (!image["Id"] || /^(0?|\d+:\d+)$/.test(user)) return userIdsOf(user, "", "");
     const key = `${text(image["Id"])} ${user}`;
     if (this.#cache.has(key)) return this.#cache.get(key);
@@ -79,11 +81,13 @@ export function userIdsOf(spec: string, passwd: string, groups: string): UserIds
 
 const isId = (word: string): boolean => /^\d+$/.test(word) && Number(word) < 2 ** 31;
 
-/** Skips the extended headers before the entry. */
+/** Returns the first file's content, or the first symbolic link's target, from a tar archive. */
 function firstEntryOf(archive: Buffer): { readonly content?: string; readonly target?: string } {
   for (let at = 0; at + blockBytes <= archive.length;) {
     const field = (from: number, length: number) =>
       archive.toString("utf8", at + from, at + from + length).split("\0", 1)[0] ?? "";
+    // A tar header has the size at byte 124, the type at 156 and a link's target at 157. Type "2" is a symbolic link,
+    // and type "x" an extended header, which is skipped.
     const size = Math.max(0, Number.parseInt(field(124, 12), 8) || 0);
     if (field(156, 1) === "2") return { target: field(157, 100) };
     if (field(156, 1) !== "x") return { content: field(blockBytes, size) };

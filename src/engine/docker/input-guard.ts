@@ -13,7 +13,7 @@ type Input = Pick<ExecProcess, "write" | "endInput">;
 /** Ends a guard without a kill, for the true end of the input or of the program. */
 type Dismiss = () => void;
 
-/** Passes on no input before the guard stands. It starts with the first piece, unless `atOnce` is set. */
+/** Holds input back until the guard runs. The guard starts with the first write, or immediately with `atOnce`. */
 export function guardedInput(
   socket: Socket,
   input: Input,
@@ -21,13 +21,13 @@ export function guardedInput(
   { atOnce = false } = {},
 ): Input {
   let guard: Promise<Dismiss | undefined> | undefined;
-  const stand = () => (guard ??= start().catch(() => void socket.destroy()));
+  const ensureGuard = () => (guard ??= start().catch(() => void socket.destroy()));
   const dismiss = (): void => void guard?.then((end) => end?.());
   socket.once("end", dismiss);
-  if (atOnce) void stand();
+  if (atOnce) void ensureGuard();
   return {
     async write(bytes) {
-      if (socket.writable) await stand();
+      if (socket.writable) await ensureGuard();
       await input.write(bytes);
     },
     // The last piece may still wait for the guard, or for the program.
@@ -36,6 +36,7 @@ export function guardedInput(
   };
 }
 
+/** A Node.js script: when its stdin closes, it asks the engine to kill the container. */
 const containerGuard = `
 process.on("SIGTERM", () => undefined).stdin.resume().on("close", () => {
   require("node:http").request(JSON.parse(process.argv[1]), () => process.exit()).end();
@@ -48,7 +49,11 @@ export function guardContainer(socket: Socket, address: SocketAddress, container
   return startGuard(socket, process.execPath, ["--eval", containerGuard, request]);
 }
 
-/** The engine has no call that kills an exec. Outside its PID namespace, the ID belongs to a process of another cgroup. */
+/**
+ * The engine has no call that kills an exec, so this script does: when its stdin closes, it kills the process group $1.
+ * It first checks that the process is in the cgroup of the container $2, because in another PID namespace the same ID
+ * belongs to an unrelated process.
+ */
 const processGuard = `
 trap '' TERM
 read -r line

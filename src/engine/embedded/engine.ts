@@ -211,6 +211,7 @@ export class EmbeddedEngine implements Engine {
     const { nanoCpus, memoryBytes } = container.script.use;
     const readMs = this.clock.monotonic();
     const { burst } = container.script;
+    // The label `skep.sim` sets a steady CPU use, and optionally a burst of extra use after the start.
     const inBurst = burst ? burst.nanoCpus * Math.min(burst.forMs, readMs - container.phase.startedMs) : 0;
     return { readMs, cpuNanos: (nanoCpus * readMs + inBurst) / 1000, memoryBytes, rxBytes: 0, txBytes: 0 };
   }

@@ -72,15 +72,20 @@ export class Allocator extends LeaderLoop {
   readonly #subnetErrors = new Map<string, string>();
   /** Services that lack an ingress port, and the reason. */
   readonly #portErrors = new Map<string, string>();
-  /** The id of the ingress network while every node takes part in it. */
+  /** The ID of the ingress network while the routing mesh is in use, so that every node needs an address in it. */
   #meshId: string | undefined;
-  /** Whether a node was reconciled with another mesh. One entry can remove the last port and add the next. */
+  /**
+   * Whether a transaction saw another state of the mesh than `#meshId`. The last ingress port may be removed and a new
+   * one added in one commit, which leaves `#meshId` unchanged although all nodes must be checked again.
+   */
   #meshChangedDuringBatch = false;
   /** The last nodes of tasks that are gone, kept until the tasks' addresses have ended. */
   readonly #lastNodeByOwner = new Map<string, string>();
   /** Ended addresses with the monotonic time at which they are free, in that order. */
   readonly #quarantine = new Map<string, number>();
-  /** Freed internal ports, with the monotonic time at which they may be given again. */
+  /**
+   * Freed internal ports (the proxies reach a service through these), with the monotonic time when they may be reused.
+   */
   readonly #resting = new Map<number, number>();
 
   override *rebuild(): Iterable<void> {
@@ -174,7 +179,8 @@ export class Allocator extends LeaderLoop {
     for (const { kind, id } of items.slice(0, items.length - left.length)) {
       if (kind === "task") this.#waiting.delete(id, awaited.get(id));
       if (kind === "endedTask" || kind === "attachment") this.#lastNodeByOwner.delete(id);
-      // An address that is kept for a slot is checked again, because the slot may stop waiting.
+      // An expired address that still exists is reserved for its task's replacement. It is quarantined again, because
+      // that replacement may stop waiting.
       if (kind === "expired" && this.modules.store.table("address").get(id)?.endedAt) this.#quarantineAddress(id);
     }
     // The store reports these rows only later. Until then the next transaction must not search the same places again.
@@ -195,6 +201,7 @@ export class Allocator extends LeaderLoop {
     const isPlaced = !isOver(row) && isOnNode(task) && !(previous && isOnNode(previous));
     if (hasEnded) this.#noteEnd(task);
     else if (isPlaced) this.#queue.add("node", task.nodeId);
+    // Otherwise only one change matters: the scheduler has just found that the task fits on no node (it is unplaced).
     else if (!isUnplaced(row) || isUnplaced(previous)) return;
     // An address may have been kept for the node that this task would get. An unplaced task may give its own away.
     for (const networkId of task.networkIds) this.#wake(networkId);
@@ -213,6 +220,7 @@ export class Allocator extends LeaderLoop {
     if (attachment === undefined) return;
     const { id, nodeId } = attachment;
     this.#queue.add("attachment", id);
+    // A standalone container was refused or is gone, so its node may no longer need an address in that network.
     if (row && !row.refusal) return;
     this.#queue.add("node", nodeId);
     if (row) return;
@@ -245,7 +253,10 @@ export class Allocator extends LeaderLoop {
     if ((service && this.#joinsNetworks(service)) || this.#hasAddress(id)) this.#queue.add("service", id);
   }
 
-  /** A lease may need the ingress network before any port does. */
+  /**
+   * A standby's failover lease is renewed over the ingress network, which may then be needed before any port is
+   * published.
+   */
   #noteLease(): void {
     const ingress = ingressOf(this.modules.store);
     if (ingress && !ingress.allocation) this.#queue.add("network", ingress.id);
@@ -364,6 +375,7 @@ export class Allocator extends LeaderLoop {
 
   #isInOverlay({ networkIds }: Task): boolean {
     const networks = this.modules.store.table("network");
+    // Only overlay networks have a `spec`.
     return networkIds.some((id) => networks.get(id)?.spec !== undefined);
   }
 }

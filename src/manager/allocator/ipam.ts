@@ -15,13 +15,13 @@ export type Owner = NonNullable<Address["owner"]>;
 interface PoolCursor {
   /** The address given last. */
   last: number;
-  /** Addresses that nobody has, without those this transaction gave. It is an estimate, and never too high for long. */
+  /** An estimate of the number of free addresses, less those that this transaction has given out. */
   free: number;
   /**
    * The addresses that must be left for nodes which get their first task in this network. Undefined until it matters.
    */
   reserve: Reserve | undefined;
-  /** Undefined until the network is full. */
+  /** The pending tasks whose addresses may be taken back. Undefined until the network is full. */
   holders: PendingHolders | undefined;
 }
 
@@ -38,6 +38,7 @@ export class Ipam {
   readonly #pools: AddressPools;
   readonly #now: WallTime;
   readonly #cursors = new Map<string, PoolCursor>();
+  /** The virtual IPs of removed Compose services. They are given out last, so a service that returns gets its own. */
   #former: ReadonlySet<string> | undefined;
   #changes = 0;
 
@@ -54,14 +55,16 @@ export class Ipam {
 
   /**
    * The address that the next task of this network would get; undefined: there is none. It is not given yet. The last
-   * addresses are kept for the nodes that get the tasks: a task could never start on a node without one. Then
-   * the result may be the address of an unplaced task.
+   * addresses are kept for the nodes that get the tasks: a task could never start on a node without one. Then the
+   * result may be taken from an *unplaced* task: one that has an address, but for which the scheduler has found no
+   * node.
    */
   nextForTask(network: Network, group: () => Group): string | undefined {
     const cursor = this.#cursorOf(network);
     if (cursor.free <= this.#tx.table("node").size + 1) {
       cursor.reserve ??= this.#reserveOf(network.id);
       const { tasks, nodes } = cursor.reserve;
+      // At worst, this task and each one that waits goes to a different node without an address.
       if (cursor.free <= Math.min(tasks + 1, nodes)) return this.#addressOfUnplacedTask(network, group());
     }
     return this.#next(network) ?? this.#addressOfUnplacedTask(network, group());
@@ -75,6 +78,7 @@ export class Ipam {
     if (task) cursor.holders?.add(task);
     const id = `${network.id}/${ip}`;
     const before = this.#tx.table("address").get(id);
+    // A row with `endedAt` was released by its owner and is in quarantine. Any other row is an unplaced task's.
     if (before) {
       this.#put({ ...before, owner, endedAt: undefined, endedOn: "" });
       if (before.owner && !before.endedAt) this.#reclaim(before.owner.value);
@@ -97,7 +101,7 @@ export class Ipam {
 
   /**
    * Gives the owner an address in each of these networks, and ends its addresses in others. Returns the networks that
-   * are full. The rows in `kept` stay, even if two are in one network.
+   * are full. The rows in `kept` stay, even if two are in one network. `endedOn`: the node on which the owner ran.
    */
   setNetworks(
     owner: Owner,
@@ -130,6 +134,7 @@ export class Ipam {
     if (ip === undefined) return false;
     if (own === undefined) {
       const next = this.#next(network);
+      // The container's address is not stored yet, so the search may return it again.
       const free = next === ip ? this.#next(network) : next;
       const nodeIp = free !== undefined && free !== ip ? free : this.#addressOfUnplacedTask(network, undefined, ip);
       if (nodeIp === undefined) return false;

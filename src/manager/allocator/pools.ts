@@ -25,6 +25,8 @@ export class AddressPools {
       if (this.#isFixed(row)) continue;
       if (millis(row.meta?.createdAt) >= millis(latest?.meta?.createdAt)) latest = row;
     }
+    // `reserve` only marks an address as used, while `take` also makes the search continue after it. So addresses are
+    // handed out in rotation, starting after the newest one that was not chosen by a user.
     if (latest) pool.take(addressOf(latest));
     this.#pools.set(network.id, pool);
     return pool;

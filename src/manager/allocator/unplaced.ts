@@ -97,7 +97,9 @@ export class PendingHolders {
 
   /** Whether a stop-first update stops the old task because this task has its addresses. */
   #endsPredecessor(task: Task): boolean {
+    // Such a task waits at READY, and must keep its addresses, or the slot would be left with no task that can run.
     if (task.desiredState !== TaskState.READY) return false;
+    // A stranded task is on a node that is down, so no update is stopping it.
     return otherTasksInSlot(this.#view, task).some((other) => isOnNode(other) && roleOf(other) !== "stranded");
   }
 }

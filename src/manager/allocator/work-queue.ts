@@ -51,7 +51,7 @@ export class WorkQueue {
   }
 }
 
-/** `group`: only tasks have one. */
+/** Only tasks have a `group`. It joins those of one service revision, with replacements apart from new replicas. */
 export interface Waiter extends Item {
   readonly group: Group | undefined;
 }
@@ -86,8 +86,9 @@ export class WaitList {
   }
 
   /**
-   * The rows that may try again, replacements first. `count` tasks are among them, and one task of each other
-   * group, because it may get the address of an unplaced task. Tasks stay on the list, so they keep their turn.
+   * The rows that may try again, replacements first. `count` is the number of free addresses, and limits the tasks.
+   * Beyond it, one task of each other group is woken, because it may get the address of a task that fits on no node.
+   * Tasks stay on the list, so they keep their turn.
    */
   wake(networkId: string, count = Number.POSITIVE_INFINITY): readonly Item[] {
     const items = this.#byNetwork.get(networkId);
@@ -95,10 +96,10 @@ export class WaitList {
     const woken: Item[] = [];
     const groups = new Set<string>();
     let tasks = 0;
-    for (const isFirstPass of [true, false]) {
+    for (const wantsReplacements of [true, false]) {
       for (const item of items.values()) {
         const { group } = item;
-        if (group && (group.isReplacement !== isFirstPass || (tasks >= count && groups.has(group.key)))) continue;
+        if (group && (group.isReplacement !== wantsReplacements || (tasks >= count && groups.has(group.key)))) continue;
         woken.push(item);
         if (group) groups.add(group.key);
         else items.delete(item.id);

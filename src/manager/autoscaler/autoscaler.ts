@@ -90,6 +90,7 @@ export class Autoscaler extends LeaderLoop<AutoscalerModules> {
 
   async work(signal: AbortSignal): Promise<number | void> {
     if (this.#services.size === 0) return;
+    // While the timer is pending, something else has woken the loop, and the round is not due yet.
     if (!this.isTimerSet) await this.#round(signal);
     return usagePeriodMs;
   }
@@ -108,6 +109,7 @@ export class Autoscaler extends LeaderLoop<AutoscalerModules> {
   #needsDecisions(service: Service): boolean {
     // A sidecar's count comes from its owner.
     if (sidecarLabel.of(specOf(this.modules.store, service))) return false;
+    // A service that should have no tasks, such as one of a stopped stack, has nothing to scale.
     if (!activityOf(service).hasTasks) return false;
     const hasAutoscaledCount = service.autoscaledReplicas !== undefined;
     return hasAutoscaledCount || this.#policyOf(service) !== undefined;
@@ -120,7 +122,8 @@ export class Autoscaler extends LeaderLoop<AutoscalerModules> {
     const stable = stableRevisionOf(service);
     const policy = autoscalingOf(spec);
     if (policy === undefined || stable === undefined) return policy;
-    // The old tasks are measured, so a target in percent refers to their resources.
+    // Canaries are running, and `stable` is the revision of the other tasks. Only those are measured, so a target in
+    // percent refers to their resources.
     return autoscalingOf({ ...spec, task: revisionOf(store, service.id, stable).spec.task }) ?? policy;
   }
 
@@ -191,7 +194,9 @@ export class Autoscaler extends LeaderLoop<AutoscalerModules> {
       replicas: replicasOf(specOf(store, service)) ?? 0,
       update: updateOf(service),
       isWarmingUp: running.some((task) => samples.has(task.id) && isYoung(task)),
+      // Most nodes went down at once, and the replacements of their tasks are being delayed.
       hasDeferredTasks: wanted.some(isDeferred),
+      // If a task already waits for a node, more would not fit either.
       room: placed.length < wanted.length ? 0 : Number.POSITIVE_INFINITY,
       load: loadOf(policy, placed, samples, { queryResult: result?.value, requestRate, isYoung }),
       queryFailure: result?.failure,
@@ -201,7 +206,7 @@ export class Autoscaler extends LeaderLoop<AutoscalerModules> {
 
 const withoutHttp: HttpGet = () => Promise.reject(new Error("this manager cannot send HTTP requests"));
 
-/** The request rate. A proxy that neither counts nor has a fault may have requests, so the rate may be too low. */
+/** The request rate. It is incomplete if a working proxy has not reported, because that one may have requests too. */
 function requestRateOf(proxies: ProxyFacts, serviceId: string) {
   const recent = proxies.requests.recentOf(serviceId, requestWindowMs);
   const isKnown = (id: string): boolean =>
@@ -209,6 +214,7 @@ function requestRateOf(proxies: ProxyFacts, serviceId: string) {
   return recent && { perSecond: recent.perSecond, isComplete: proxies.proxyNodes().every(({ id }) => isKnown(id)) };
 }
 
+/** `open`: an update is running, has canaries, or was paused by a user. `failed`: a failure has paused it. */
 function updateOf(service: Service): Observation["update"] {
   if (!hasUpdate(service)) return "none";
   const mayContinue = isUpdating(service) || service.updateStatus?.canary || service.updateStatus?.isPausedByUser;

@@ -105,7 +105,7 @@ export class Ca {
     const settled = withUnlockKey(cluster, { rotate, version: tx.version + 1, random: this.#modules.random });
     if (settled === cluster) return;
     tx.put("cluster", settled);
-    // The user may discard the old key, which the last backup needs.
+    // Requests a new backup of the swarm's state: the user may discard the old key, which the last backup needs.
     saveRevocation(tx);
   }
 

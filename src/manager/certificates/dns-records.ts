@@ -11,8 +11,8 @@ import type { Fault } from "./failures.ts";
 /** @limit Sites: time for a DNS-01 record to appear on the zone's name servers */
 const appearMs = 8 * 60_000;
 /**
- * It ends before a deploy stops waiting. The order stays, and the leader keeps looking.
- * The time for a DNS-01 record to appear, with `--acme-dns-wait on`.
+ * The time for a DNS-01 record to appear, with `--acme-dns-wait on`. It is shorter than a deploy's wait, so the user
+ * sees the error. The order stays, and the leader keeps looking.
  */
 const appearSoonMs = 270_000;
 /** After this time, a waiting deploy says which name servers lack the record. */
@@ -77,6 +77,7 @@ export class DnsRecords {
   ): Promise<boolean> {
     const known = this.#written.get(name);
     const written = known?.value === value ? known : await this.#write(name, value, context);
+    // `skipsCheck`: the user passed --force, so the leader asks no name server and only waits.
     const servers = skipsCheck ? [] : written.zone.nameServers.slice(0, nameServersMax);
     const answers = await Promise.all(servers.map((each) => context.acme.txtAt(each, recordOf(name), context.signal)));
     const nowMs = this.#clock.monotonic();
@@ -89,6 +90,8 @@ export class DnsRecords {
       const isSeen = servers.length > 0 && !answers.includes(undefined);
       if (isSeen) written.seenSinceMs ??= nowMs;
       written.delay = undefined;
+      // A first try goes ahead as soon as every name server has the record, or after a fixed wait if some gave no
+      // answer. After a failure, or with the setting on, the record also gets `spreadMs` to reach all locations.
       if (failures === 0 && !isWaitOn) return isSeen || ageMs >= unseenWaitMs;
       // A record that cannot be seen gets the same extra time after a failure.
       const sinceMs = written.seenSinceMs ?? written.atMs + unseenWaitMs - spreadFirstMs;

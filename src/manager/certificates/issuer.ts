@@ -48,7 +48,9 @@ export class CertificateIssuer extends LeaderLoop<IssuerModules> {
   readonly #windowQuestions = this.newJobs(concurrentQuestionsMax);
   readonly #records = new DnsRecords(this.modules.clock);
   readonly #leftovers = new Leftovers(this.modules);
-  /** The nodes have no part in a DNS-01 challenge. */
+  /**
+   * How many nodes serve the name's HTTP-01 challenge, and how many have yet to. DNS-01 needs none, so it never waits.
+   */
   readonly #confirmations = (name: string): Confirmations =>
     usesDns(this.modules.store, name) ? { serving: 1, waiting: 0 } : this.modules.confirmations(name);
   #askTimeAtMs = 0;
@@ -70,9 +72,11 @@ export class CertificateIssuer extends LeaderLoop<IssuerModules> {
 
   async work(signal: AbortSignal): Promise<number | void> {
     const { acme, store, writer } = this.modules;
+    // A swarm that was restored for a recovery drill must not order production's certificates.
     if (store.cluster?.isDrill) return;
     if (acme === undefined || this.#wanted.all.size + store.table("certificate").size === 0) return;
     const account = currentAccount(store, acme);
+    // The ACME account is missing, or has outdated settings. It is stored first, and the loop runs again.
     if (account === undefined) return writer.update((tx) => putAccount(tx, acme)).then(() => this.wakeup.notify());
     const settings = settingsOf(store, acme);
     const parts = { time: this.#time, records: this.#records };
@@ -87,11 +91,13 @@ export class CertificateIssuer extends LeaderLoop<IssuerModules> {
     this.#pacing.keepOnly(this.#wanted.all);
     this.#askTime(context);
     const due: SiteCertificate[] = [];
+    // The names whose row, or whose stored failure, is to be deleted.
     const untidy: string[] = [];
     let waitMs = this.#askWindows(context);
     for (const name of names) {
       if (this.#steps.has(name)) continue;
       const row = rowOf(store, name);
+      // Leftovers are the DNS-01 records of orders that have ended. They are deleted before any other step.
       const clearMs = this.#leftovers.waitMs(row, this.#wanted.all.has(name));
       if (clearMs <= 0) {
         this.#steps.start(name, (signal) => this.#leftovers.clear(row, { ...context, signal }));
@@ -124,7 +130,7 @@ export class CertificateIssuer extends LeaderLoop<IssuerModules> {
     });
   }
 
-  /** Asks for the windows of the certificates that are not due. Returns how long no further question is due. */
+  /** Asks the CA when it wants each valid certificate renewed (RFC 9773). Returns the time until the next question. */
   #askWindows(context: StepContext): number {
     this.#windows.keepOnly(this.#wanted.all);
     let waitMs = lookEveryMs;
@@ -165,7 +171,7 @@ export class CertificateIssuer extends LeaderLoop<IssuerModules> {
   }
 
   async #takeStep(row: SiteCertificate, context: StepContext): Promise<void> {
-    // The store learns of a record before the provider does (CE6).
+    // The row notes the DNS token before the record is created, so any later leader can delete the record (CE6).
     const dnsSecret = row.order && usesDns(context.view, row.id) ? context.settings.dns?.secret : undefined;
     if (dnsSecret !== undefined && dnsSecret !== row.dnsSecret)
       return this.modules.writer.update((tx) => tx.put("certificate", { ...rowOf(tx, row.id), dnsSecret }));
@@ -207,6 +213,7 @@ export class CertificateIssuer extends LeaderLoop<IssuerModules> {
   }
 
   #logFailure({ id, failure }: SiteCertificate, { message, isCheck }: Fault): void {
+    // The leader's own preflight check repeats often, so an unchanged result is logged only once.
     if (isCheck && failure?.message === message) return;
     // @log `skep system status` suggests a fix. The site keeps using its current certificate, if it has one.
     this.modules.log.warn("no new certificate", { site: id, reason: message });

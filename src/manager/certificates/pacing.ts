@@ -66,7 +66,10 @@ export class Pacing {
     return isLate ? 4 * confirmationPollMs : confirmationPollMs;
   }
 
-  /** Whether the next step of an order accepts its challenge. The nodes answer that of a renewal only on request. */
+  /**
+   * Whether the next step tells the CA to validate the challenge. A first order has waited for the nodes already. For a
+   * renewal, they serve the challenge only once the order exists, so that wait happens here.
+   */
   answers({ id: name, issued }: SiteCertificate, confirmations: (name: string) => Confirmations): boolean {
     const nowMs = this.#clock.monotonic();
     const { isAnswered, polledSinceMs = nowMs } = this.#paceOf(name);
@@ -95,6 +98,7 @@ export class Pacing {
     }
     this.#paces.delete(name);
     if (outcome.kind === "waiting") return unanswered("the certificate authority did not finish the order in time");
+    // An earlier leader's order may simply have expired. It is placed again without counting as a failure.
     if (outcome.kind === "gone" && pace.isOwnOrder) return unanswered("the certificate authority has lost the order");
     return outcome;
   }

@@ -94,6 +94,7 @@ function putImage(tx: Transaction, image: NewImage, tag: string, now: WallTime):
   const known = tx.table("image").get(image.id);
   const row = known ?? { ...Image.fromPartial({}), ...image };
   const tags = [...row.tags.filter((other) => other !== tag), tag].slice(-tagsMax);
+  // An image that is in use stays so. For any other, the time for which it has been unused starts again.
   tx.put("image", { ...row, tags, faults: {}, unusedSince: known && !known.unusedSince ? undefined : now });
 }
 
@@ -115,6 +116,7 @@ export function withStoredImage(view: View, spec: ServiceSpec, current?: Service
   return { ...spec, task: { ...task, container: { ...task.container, image: pinned } } };
 }
 
+/** Checks the stored images that the spec mounts. Uploaded project files are stored as images too, but do not count. */
 function checkMountedBuilds(view: View, spec: ServiceSpec, current: ServiceSpec | undefined): void {
   for (const id of spec.task?.container?.mounts.flatMap((mount) => mountedBuildOf(mount) ?? []) ?? []) {
     const image = view.table("image").get(id);
@@ -136,6 +138,7 @@ export function checkRollbackImage(view: View, spec: ServiceSpec, current: Servi
   if (image) requirePullable(image);
 }
 
+/** `holders`: the managers that have all the image's layers. */
 function requirePullable({ id, isReady, holders }: Image): void {
   if (isReady && holders.length > 0) return;
   const fault = isReady

@@ -93,7 +93,8 @@ export function withJobState(view: View, service: Service, spec: ServiceSpec, no
   if (settings === undefined) return { ...service, jobStatus: next, schedule: undefined };
   const tasks = view.table("task").by("service", service.id);
   const job = withSchedule({ ...service, jobStatus: jobStatus ?? next }, tasks, { settings, nowMs });
-  // A preview has production's file, so its jobs could send production's email.
+  // A preview, the temporary stack of a pull request, uses production's Compose file. Its jobs could send real email,
+  // so their schedules start paused.
   const isNewInPreview = !isScheduled(service) && previewOf(view, stackOf(spec)) !== undefined;
   return isNewInPreview ? pauseSchedule(job, { settings, nowMs }) : job;
 }

@@ -39,6 +39,7 @@ class AcmeAuthority implements Authority {
   async order(name: string, replacedChain = ""): Promise<string> {
     const url = await this.#client.urlOf("newOrder", this.#signal);
     const identifiers = [{ type: "dns", value: name }];
+    // `replaces` tells the CA which certificate this order renews.
     const replaces = (await this.#client.urlOf("renewalInfo", this.#signal)) ? renewalIdOf(replacedChain) : undefined;
     // CAs refuse `replaces` with various errors, such as after an order that was given up.
     const { location } = await this.#post(url, { identifiers, replaces }).catch((error: unknown) => {
@@ -71,6 +72,7 @@ class AcmeAuthority implements Authority {
     const { status, certificate, finalize } = order;
     if (status === "valid") return issued((await this.#post(textOf(certificate))).text, key);
     if (status === "invalid") return this.#whyInvalid(order);
+    // `answers`: the caller is ready for the CA to validate the challenge.
     const isAnswered = status === "pending" && answers && (await this.#answer(await this.#authorization(order), dns));
     if (status === "ready")
       await this.#post(textOf(finalize), { csr: requestFor(name, key) }).catch(unless("orderNotReady"));
@@ -91,6 +93,7 @@ class AcmeAuthority implements Authority {
     // An earlier leader may have answered, and the challenge may have ended meanwhile. The next look shows the outcome.
     await this.#post(textOf(challenge["url"]), {}).catch((error: unknown) => {
       const isOver = isRefusal(error) && error.problem.status === 400 && error.problem.type === "malformed";
+      // Rethrows any error but a 409 Conflict.
       if (!isOver) unless(409)(error);
     });
     return true;

@@ -51,6 +51,7 @@ export class AcmeClient {
     const answer = await this.#send(async () => ({ method: "GET", url }), false, signal).catch((error: unknown) => {
       const { type, status = 0 }: Partial<AuthorityError["problem"]> =
         error instanceof AuthorityError ? error.problem : {};
+      // A plain error such as 404, without an ACME error type, suggests a wrong URL rather than a refusal by the CA.
       throw type === "" && status < 429 ? new Error(`status ${status} from its ACME directory`) : error;
     });
     if (textOf(answer.json["newOrder"]) === "") throw new Error("its URL is not an ACME directory");
@@ -125,7 +126,10 @@ export class AcmeClient {
     return nonce;
   }
 
-  /** Repeats the request while its error may pass. A repeat is safe for each request of ACME. */
+  /**
+   * Retries the request while its error is transient, which is safe for every ACME request. `mayLag`: it names
+   * something that the CA has just made, so a 404 may come from a replica that lags.
+   */
   async #send(build: (refusal?: Answer) => Promise<Request>, mayLag: boolean, signal: AbortSignal): Promise<Answer> {
     let answer: Answer | undefined;
     for (let tries = 1, waitedMs = 0; ; tries++) {
@@ -147,6 +151,7 @@ export class AcmeClient {
     }
   }
 
+  /** Waits for the request's turn, to stay below the CA's rate limit. HEAD requests fetch nonces. */
   #turn({ method }: Request, signal: AbortSignal): Promise<void> {
     const nowMs = this.#clock.monotonic();
     const atMs = Math.max(nowMs, this.#nextTurnMs);

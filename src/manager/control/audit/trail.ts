@@ -38,7 +38,10 @@ export class Trail {
     });
   }
 
-  /** Chooses a record's ring. A newer manager may name a ring that this release lacks. */
+  /**
+   * Chooses a record's ring: a bounded list of one kind of record. `quota` names the deployer's quota that it counts
+   * against, or is empty. A ring that only a newer manager knows becomes `excess`.
+   */
   #ringOf({ ring, quota }: AuditRecord): Ring {
     return isRing(ring) && (quota === "" || this.#takeFrom(quota)) ? ring : "excess";
   }

@@ -49,12 +49,14 @@ function closedPortWarnings(view: View, ports: ReadonlySet<string>): readonly st
 export function checkKeptPorts(view: View, serviceId: string, before: ServiceSpec, after: ServiceSpec): void {
   const ports = outsidePorts(after.endpoint?.ports);
   if (ports.size === 0) return;
+  // A *kept* port stays open against the firewall's rules, because it was open before the node began to apply them.
   const kept = [...view.table("node").all()].flatMap((node) =>
     (firewallOf(node)?.keptPorts ?? [])
       .filter((each) => each.serviceId === serviceId && ports.has(each.port))
       .map((each) => ({ ...each, node: nodeName(node), owner: firewallName(firewallOf(node)) })),
   );
   const [first] = kept;
+  // A change of only `forceUpdate` is a restart.
   const unforced = { ...after, task: after.task && { ...after.task, forceUpdate: before.task?.forceUpdate ?? 0 } };
   if (!first || !replacesAllTasks(before, unforced)) return;
   const nodes = listSome(kept.flatMap(({ port, node }) => (port === first.port ? node : [])).sort(), namesMax);

@@ -75,6 +75,7 @@ export function createNetwork(
   { name, driver, labels, spec, configFrom = "" }: NetworkRequest,
 ): string {
   const kind = driver === "overlay" ? { spec } : { nodeLocal: { spec, configFrom } };
+  // A caller with limited rights needs the right to this network. An admin has no such check.
   deployerOf(tx)?.requireNetwork(Network.fromPartial({ name, driver, labels, ...kind }), true);
   checkPreviewObject(tx, "network", name, stackIn(labels));
   if (spec.ingress) checkNoIngress(tx);

@@ -50,7 +50,7 @@ export class Nodes {
 
   /**
    * Changes name, labels, availability or role; `node promote` and `node demote` change the role. `version`: the one
-   * the caller saw. `adopted`: the directories that get a home, so that the drain moves them.
+   * the caller saw. `adopted`: bind-mounted directories that Skep starts to track, so that the drain moves them.
    */
   async update(
     requestId: string,
@@ -110,6 +110,7 @@ export class Nodes {
       this.#orphan(tx, runningTasks(tx, id));
       tx.delete("node", id);
       this.#rememberRemoved(tx, node);
+      // Requests a backup of the swarm's state, so that a restore does not admit the node again.
       saveRevocation(tx);
       return "";
     });
@@ -167,6 +168,7 @@ export class Nodes {
   }
 
   #rememberRemoved(tx: Transaction, node: Node): void {
+    // The tombstone keeps the node's name for the log commands.
     bury(tx, nodeTombstone(node));
     if (tx.cluster) tx.put("cluster", withRemovedNode(tx.cluster, node, this.#modules.clock.now()));
   }

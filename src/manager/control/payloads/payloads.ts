@@ -69,8 +69,9 @@ export class Payloads {
   }
 
   /**
-   * Removes all versions. The id of an old version removes only that version. A value stays, unseen, while the slots of
-   * an unfinished update need it. Returns the names of their services.
+   * Removes all versions (each rotation stores one under the same name). The id of an old version removes only that
+   * version. A value stays, hidden, while the tasks of an unfinished update need it. Returns the names of their
+   * services.
    */
   async remove(requestId: string, kind: PayloadKind, input: string): Promise<readonly string[]> {
     const removedAt = wallTime(this.#modules.clock.now());
@@ -78,6 +79,7 @@ export class Payloads {
       const row = findPayload(tx, kind, input);
       const versions = versionsOf(tx, kind, payloadName(row));
       const removed = versions[0]?.id === row.id ? versions : [row];
+      // `removed === versions` means that the whole secret or config goes, not just one old version.
       const setting = kind === "secret" && removed === versions && settingUsing(tx.cluster?.spec, payloadName(row));
       if (setting) {
         const remedy = `run 'skep swarm update --${setting}-secret ""' first`;
@@ -91,6 +93,7 @@ export class Payloads {
         const services = `service${users.length > 1 ? "s" : ""}: ${users.join(", ")}`;
         throw rpcError("InvalidArgument", `${kind} '${payloadName(row)}' is in use by the following ${services}`);
       }
+      // Remembers the values that rotations have replaced, so that no stale Compose file brings one back.
       if (kind === "secret") (removed === versions ? keepRevocationsOfRemoved : keepRevocations)(tx, payloadName(row));
       const keeping = new Set(removed.flatMap((each) => removeVersion(tx, kind, { ...each, removedAt })));
       if (kind === "config" && removed === versions) recordConfig(tx, row, undefined);
@@ -118,7 +121,9 @@ export function createPayload(tx: Transaction, kind: PayloadKind, asked: Payload
   deployerOf(tx)?.requirePayloadLabel(kind, asked, undefined);
   checkPreviewObject(tx, kind, name, stackOf(asked.spec));
   if (versionsOf(tx, kind, name).length > 0) throw rpcError("AlreadyExists", `${kind} ${name} already exists`);
+  // Refuses a deploy's value that a rotation had replaced before the secret was removed.
   if (kind === "secret") admitCreated(tx, asked);
+  // After `compose down` and `up`, the same content gets its old ID, so the specs still match their release.
   const row = { ...asked, id: keptTwinOf(tx, kind, asked)?.id ?? asked.id };
   putVersion(tx, kind, row);
   if (kind === "config") recordConfig(tx, undefined, row);
@@ -128,6 +133,7 @@ export function createPayload(tx: Transaction, kind: PayloadKind, asked: Payload
 /** Deletes the row, or stores it as removed. Returns the services that keep it. */
 function removeVersion(tx: Transaction, kind: PayloadKind, removed: Payload): readonly string[] {
   const keepers = servicesKeeping(tx, kind, removed);
+  // `compose down` removed it, and a rollback to an earlier deploy (a release) of the project may need it.
   if (staysForReleases(tx, kind, removed)) tx.put(kind, { ...removed, isKeptForReleases: true });
   else if (keepers.length > 0) tx.put(kind, removed);
   else tx.delete(kind, removed.id);

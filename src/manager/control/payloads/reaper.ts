@@ -29,6 +29,7 @@ export class VersionReaper extends LeaderLoop {
   }
 
   async work(): Promise<number | void> {
+    // A recheck is scheduled already, so a new version waits for it.
     if (this.isTimerSet) return;
     for (const kind of payloadKinds) await this.#reap(kind);
     if (payloadKinds.some((kind) => this.#names[kind].size + this.#removed[kind].size > 0)) return recheckMs;
@@ -59,14 +60,15 @@ export class VersionReaper extends LeaderLoop {
       .flatMap((id) => view.table(kind).get(id) ?? [])
       .filter(({ removedAt }) => removedAt);
     const released = new Map<string, ReadonlySet<string>>();
-    const isReleased = ({ id, spec, isKeptForReleases }: Payload): boolean => {
+    // A version that `compose down` removed stays while a recorded deploy (a release) of its stack names it.
+    const isInRelease = ({ id, spec, isKeptForReleases }: Payload): boolean => {
       const stack = stackOf(spec) ?? "";
       return (
         !!isKeptForReleases && released.getOrInsertComputed(stack, () => releasedPayloadIds(view, kind, stack)).has(id)
       );
     };
     return [
-      ...removed.filter((row) => !isReleased(row) && servicesKeeping(view, kind, row).length === 0),
+      ...removed.filter((row) => !isInRelease(row) && servicesKeeping(view, kind, row).length === 0),
       ...unusedAmong(view, kind, old, { keepsRollback: true }),
     ];
   }

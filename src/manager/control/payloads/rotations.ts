@@ -127,8 +127,10 @@ function putContent(tx: Transaction, { kind, name }: VersionRollout, id: string,
   validatePayload(kind, spec);
   checkPreviewObject(tx, kind, name, stackOf(spec));
   const isChanged = !hasData(current, data) || !deepEqual(current.spec?.templating, spec.templating);
+  // `rotatedBy` names the user who set the content by hand. Automatic deploys then leave it alone.
   const author = isChanged ? manualAuthor(tx, stackOf(spec)) : current.rotatedBy;
   const rotatedBy = request.isDeploy ? undefined : author;
+  // A user's rotation revokes all other values, so that nothing brings them back. A deploy revokes none.
   if (kind === "secret" && !request.isDeploy) revokeOthers(tx, name, data);
   else if (kind === "secret" && isChanged) keepRevocations(tx, name);
   if (isChanged) putVersion(tx, kind, { id, meta: undefined, spec, number: current.number + 1, rotatedBy });

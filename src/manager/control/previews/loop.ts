@@ -14,9 +14,9 @@ const jumpMinMs = 60_000;
 const checkEveryMs = 10_000;
 /** Previews that are removed at the same time. */
 const removalsMax = 8;
-/** The time that a node or an object can block removal before `preview-not-removed`. */
+/** The time that a node or an object can block removal before the problem `preview-not-removed` is reported. */
 const blockerWaitMs = 30_000;
-/** The time for a preview's tasks to stop before `preview-not-removed`. */
+/** The time for a preview's tasks to stop before that problem is reported. */
 const tasksWaitMs = 5 * 60_000;
 const blockerLengthMax = 300;
 
@@ -67,11 +67,13 @@ export class PreviewLoop extends LeaderLoop<PreviewLoopModules> {
   #leftMs(preview: Preview, steadyMs: number): number {
     const { clock } = this.modules;
     const seenMs = clock.monotonic() - this.#seenAtMs.getOrInsertComputed(preview, () => clock.monotonic());
+    // Otherwise `expiresAt` decides, but only after the clock has been steady for `settleMs`.
     return Math.min(preview.validMs - seenMs, Math.max(millis(preview.expiresAt) - clock.now(), settleMs - steadyMs));
   }
 
   async #expire(stack: string, preview: Preview): Promise<void> {
     const { store, writer, clock, log, isClockWrong } = this.modules;
+    // A locked stack is being deployed, which extends its life.
     if (store.table("stackLock").get(stack) || (await isClockWrong())) return;
     const hasEnded = await writer.update((tx) => {
       if (previewOf(tx, stack) !== preview || tx.table("stackLock").get(stack)) return false;

@@ -70,6 +70,7 @@ export class PreviewRemoval {
     return this.#removeEach(own, (requestId, id) => control.services.remove(requestId, id));
   }
 
+  /** The specs of the preview's removed services. Each stays in the store until its last task is deleted. */
   #revisionsLeft() {
     const { store } = this.#modules;
     return [...store.table("revision").all()].filter(
@@ -121,10 +122,13 @@ export class PreviewRemoval {
     // A move may still make a copy on a node that has none now.
     const moving = own.find((row) => row.move && row.stack);
     if (moving) return [`the volume ${moving.id} is being moved`];
+    // The nodes that have run the preview's tasks. Undefined: any node may have.
     const ran = store.table("stack").get(this.#stack)?.previewNodes?.ids;
     // A move or a restore puts a volume on a node without running a task there.
     const used = ran && new Set([...ran, ...own.flatMap((row) => [row.home, ...staleNodesOf(row)])]);
     const nodes = [...store.table("node").all()].filter(({ id, status }) => {
+      // Two kinds of node that is not ready need not be waited for: one that the preview never used, and one that has
+      // been away since before the preview was created.
       if (used?.has(id) === false && status?.state !== NodeState.READY) return false;
       const wasAlwaysAway =
         preview.unasked.includes(id) &&
@@ -166,7 +170,10 @@ export class PreviewRemoval {
   }
 }
 
-/** A row that also protects the route of another service passes to that service, because no removal opens a route. */
+/**
+ * Deletes the stack's access rules, such as a route's basic auth. A rule that also covers another service's route
+ * passes to that service, so that a removal never leaves a route unprotected.
+ */
 export function forgetProtection(tx: Transaction, stack: string): void {
   for (const row of [...tx.table("protection").all()].filter((each) => each.stack === stack)) {
     const successor = [...tx.table("service").all()].find((service) =>

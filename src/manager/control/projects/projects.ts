@@ -35,7 +35,7 @@ import {
 import { updateProject } from "./record.ts";
 
 export interface ProjectChange {
-  /** The builds that `pull` or `build` has chosen for the next `up`. */
+  /** The builds (each a tag with its digest) that `pull` or `build` has chosen for the next `up`. */
   readonly chosen: readonly ImageBuild[];
   /** The paths whose untracked files the user has agreed to send. */
   readonly sent: readonly string[];
@@ -132,6 +132,7 @@ function runningBuildsOf(stack: Stack): Builds {
   return new Map([...stack.allServices].map(([name, service]) => [name, buildOf(stack.specOf(service))]));
 }
 
+/** Creates the config that stands for the project's record. While it exists, the record outlives the services. */
 function requireConfig(tx: Transaction, project: string, id: string): void {
   if (projectConfigOf(tx, project)) return;
   const name = projectConfigName(project);
@@ -141,7 +142,10 @@ function requireConfig(tx: Transaction, project: string, id: string): void {
   createPayload(tx, "config", { id, meta: undefined, spec, number: 1 });
 }
 
-/** The last user of a tag decides which build the project keeps. A step may still have that of a failed deploy. */
+/**
+ * Puts `pre_start` steps before the services. The last spec with a tag decides which digest the project remembers, and
+ * a step may still have that of a failed deploy.
+ */
 function stepsFirst(stack: Stack): readonly ServiceSpec[] {
   const specs = [...stack.allServices.values()].map((each) => stack.specOf(each));
   return [...specs.filter((spec) => preStartOwnerOf(spec)), ...specs.filter((spec) => !preStartOwnerOf(spec))];

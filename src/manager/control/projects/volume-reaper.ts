@@ -20,6 +20,7 @@ export class ExternalVolumeReaper extends LeaderLoop<LoopModules & { readonly vo
 
   async work(): Promise<number | void> {
     const { store, writer, volumes } = this.modules;
+    // The next check is scheduled already, so the nodes are asked at most once in each period.
     if (this.isTimerSet) return;
     const long = [...store.table("project").all()].filter(isLong);
     if (long.length === 0) return;
@@ -29,6 +30,7 @@ export class ExternalVolumeReaper extends LeaderLoop<LoopModules & { readonly vo
     if (answers.length === 0 || answers.some(({ unanswered }) => unanswered)) return periodMs;
     const copies = answers.flatMap(({ copies = [] }) => copies);
     const present = new Set(copies.flatMap(({ name }) => [name, parseCopyName(name)?.volume ?? name]));
+    // A name may be a template, such as `data-{{.Task.Slot}}`, which stands for several volumes.
     const exists = (source: string): boolean =>
       source.includes("{{") ? present.values().some((name) => namesVolume(source, name)) : present.has(source);
     for (const [id, names] of unused)
