@@ -70,6 +70,8 @@ export class Uploader {
       if (Stored) target.onStored?.();
       return Offset >= offset + piece.length;
     };
+    // The piece is offered once while the one before is still on its way. If the leader does not take it then, it is
+    // offered again after that one has arrived, until the leader's `Offset` has passed its end.
     if (previous && (await offer(true))) return;
     await previous;
     while (!(await offer())) continue;

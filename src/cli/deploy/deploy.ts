@@ -37,6 +37,7 @@ export async function deployStack(
   request: DeployRequest,
   context: CommandContext,
 ): Promise<{ readonly plan: ProjectPlan; readonly applied: Applied; readonly loan: Loan } | undefined> {
+  // The user's registry logins that the leader may use for the pulls of this command, without storing them.
   let loan: Loan = { stack: file.name, logins: [] };
   const phases = {
     async plan(): Promise<ProjectPlan> {
@@ -57,6 +58,7 @@ export async function deployStack(
       ),
   };
   const done = await unlessSkipped(asRelease(file, request, phases, context), context.io);
+  // Compose commands also wait until the containers of orphans, surplus replicas and stopped services are gone.
   if (done && request.command !== "stack deploy") await untilSurplusStops(done.plan, context);
   if (done) await requireDeliveredFiles(done.plan, request, context);
   return done && { ...done, loan };
@@ -90,6 +92,7 @@ export async function makePlan(
   const file = await withInterfaceNames(await withUsableHooks(linked.file, first, context), first, context);
   const selected = select(file, request, first.members);
   const external = missingNetworks(selected.stack, first.networks).find(({ request }) => !request);
+  // An external network that seems to be missing may only be hidden from this user, which needs another message.
   if (external) await refuseUnseen({ ...external, kind: "network" }, file.name, context.client);
   accept(preflight(selected, request, first), context);
   const questions = new Questions(selected.stack, request, first, context.io);
@@ -111,6 +114,7 @@ export function requireCheckedImages(plan: ProjectPlan): void {
   if (doubt !== undefined) throw new CliError(doubt);
 }
 
+/** Prints the warnings, and throws the first refusal. */
 function accept({ warnings, refusals: [refusal] }: Findings, { io }: CommandContext): void {
   warn(warnings, io);
   if (refusal !== undefined) throw new CliError(refusal);

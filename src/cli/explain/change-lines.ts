@@ -125,6 +125,8 @@ function fieldFormatFor(field: string): FieldFormat {
     if (field.startsWith(prefix)) return { name: `${name} ${field.slice(prefix.length)}`, show: formatPlain };
   if (!field.startsWith("TaskTemplate.")) return { name: field, show: formatPlain };
   const parts = field.replace(/^TaskTemplate\.(ContainerSpec\.)?/, "").split(".");
+  // Field names become a flag's words, and a user's map key stays as it is: `Sysctls.net.core.x` → `sysctls
+  // net.core.x`.
   const own = parts.findIndex((part) => !/^[A-Z][A-Za-z]*$/.test(part));
   const [words, key] = own < 0 ? [parts, []] : [parts.slice(0, own), [parts.slice(own).join(".")]];
   return { name: [words.map(flagWord).join("-"), ...key].join(" "), show: formatPlain };

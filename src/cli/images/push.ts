@@ -95,6 +95,7 @@ export class Push {
       if (image.title === undefined) this.#show("reading the image");
       const opened = await source.open(new Set(source.layers.filter((digest) => !isWanted(digest))));
       this.#opened.set(source, opened);
+      // The config's digest was only a guess until the image was opened, so the leader is asked again.
       if (opened.digests[0] !== source.config)
         for (const digest of await this.#missing(opened.digests)) missing.add(digest);
       for (const digest of opened.digests.filter(isWanted)) {
@@ -183,6 +184,7 @@ export class Push {
       if (isCopied(image)) return image;
       const { Copies } = image;
       const nowMs = io.monotonic();
+      // The wait goes on while a majority of the managers report no error, and for a short time after that.
       if (Copies.filter(({ Error }) => Error === "").length > Copies.length / 2) hopefulAtMs = nowMs;
       if (nowMs - hopefulAtMs > faultWaitMs || nowMs - startMs > copyWaitMs)
         throw await this.#copyFailure(image, pushed);

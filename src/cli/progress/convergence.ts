@@ -54,7 +54,10 @@ export class ConvergencePoller {
     );
   }
 
-  /** A task that had failed repeatedly gets one try under the eyes of a command. */
+  /**
+   * Detects a crash loop that began before this command. The task gets one more try: a service counts as looping only
+   * once the command has seen it being verified, with a `Reason` left from earlier failures, and then restarting again.
+   */
   #repeatedFailure({ ID, State, Reason }: Convergence, nowMs: number): Pick<Convergence, "CrashLoop"> {
     const times = this.#failedAgainAtMs;
     if (Reason === undefined) times.delete(ID);

@@ -66,6 +66,7 @@ export async function describeUnfinished(
   let leftOut = services.length;
   for (const group of groups) {
     const [{ name, status, convergence }] = group as [Unfinished];
+    // If more groups follow, one line is reserved for "… and N more".
     const room = causeLinesMax - causes.length - Number(leftOut > group.length);
     if (room < 1) break;
     const explanation = convergence && (await explain(convergence.ID));
@@ -96,7 +97,8 @@ function rankOf({ convergence }: Unfinished): number {
   return convergence.Activity?.Step === "waiting" || convergence.State === "stalled" ? 1 : 2;
 }
 
+/** Whether the status line gives the cause already, so that it needs no line of its own. */
 function namesCause(status: string, reason: string, convergence: Convergence | undefined): boolean {
-  // After such a colon comes the cause for which the leader has stopped the task.
+  // In "the update failed and was rolled back: …", the text after the colon is why the leader stopped the task.
   return status.includes(reason) || /^the update [^:]*: /.test(status) || convergence?.Activity?.Step === "waiting";
 }

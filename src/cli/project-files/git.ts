@@ -54,8 +54,10 @@ export class Git {
     const root = rootOf(path);
     const index = root === undefined ? undefined : await this.#indexBelow(root, path);
     if (root === undefined || index === undefined) return undefined;
+    // Git wrote this file under the checkout's umask, so the permissions that it lacks reveal the umask.
     const gitFile = statSync(join(root, existsSync(join(root, ".git/HEAD")) ? ".git/HEAD" : ".git"));
     const unset = ~gitFile.mode & 0o066;
+    // If even Git's own directory has had its mode set, a command such as `chmod -R` has touched every file.
     const isRetouched = wasModeSet(join(root, existsSync(join(root, ".git/refs")) ? ".git/refs" : ".git"));
     const inRoot = (names: readonly string[] = []) =>
       new Set(
@@ -89,6 +91,8 @@ export class Git {
     if (index === undefined) return undefined;
     const parts = [{ files: below(path, withPrefix(index.files, path)), submodules: [] as readonly string[] }];
     for (const submodule of index.submodules) {
+      // The submodule's name within the path, "" if the path is inside the submodule, and undefined if they are
+      // unrelated.
       const [name = path.startsWith(`${submodule}/`) ? "" : undefined] = below(path, [submodule]);
       if (name === undefined) continue;
       if (!existsSync(submodule) || readdirSync(submodule).every((each) => each === ".git"))

@@ -61,6 +61,8 @@ export class Packer {
   /** `previous`: the image that the tasks have now. @throws TooLarge */
   async pack(contents: Contents, previous?: Downloaded): Promise<Archive> {
     const { entries } = contents;
+    // There are two formats. An archive is one tar layer, and is always sent whole. An indexed image adds layers with
+    // only the changes. A path that is too large for an archive must be indexed, and one of medium size is if possible.
     if (!fitsArchive(entries)) {
       requireWithinLimits(entries.size, totalBytesOf(entries));
       const indexed = await this.#packChanges(contents, indexedTagOf(entries), previous);

@@ -97,7 +97,9 @@ export class Selection implements Checkout {
   /** The desktop metadata that this checkout has, and does not send. */
   readonly #metadata = new Set<string>();
   readonly #umask: number;
-  /** The tracked private keys whose mode the umask may explain. */
+  /**
+   * The tracked private keys. Under a strict umask other files may be sent as readable for others, but these are not.
+   */
   #keys: ReadonlySet<string> | undefined;
 
   /** @throws TooLarge */
@@ -120,6 +122,7 @@ export class Selection implements Checkout {
     // A directory with only a tracked .gitkeep is for data, and this user may be unable to read it.
     const isData = files.every((name) => directoryPlaceholders.has(name)) && !this.sendsUntracked("");
     this.#tracked = new Set(isData ? [] : withDirectories(files));
+    // A directory above a path of `--send-untracked` must be entered, even if nothing else in it is sent.
     const leadsToUntracked = (name: string) =>
       untrackedPaths.some((each) => isWithin(each.path, join(path, name)) && covers([each], each.path));
     const found = readEntries(path, (name, stats) => {
@@ -130,12 +133,14 @@ export class Selection implements Checkout {
       return this.sendsUntracked(name) && !this.#metadata.has(name);
     });
     this.entries = this.#withoutCache(found.entries);
+    // `#skipped` lists the untracked files that are not sent, except those under another mount.
     const apart = [...options.hidden, ...options.dataInside];
     this.#skipped = found.skipped
       .flatMap((name) => skippedApartFrom(path, name, apart))
       .filter(
         (name) => !directoryPlaceholders.has(basename(name)) && !this.#isCache(name) && !this.#metadata.has(name),
       );
+    // Without Git, the write permissions that the parent directory lacks are taken as the umask.
     this.#umask = git?.umask ?? ~(tryStat(dirname(path))?.mode ?? 0) & 0o022;
   }
 
@@ -151,10 +156,15 @@ export class Selection implements Checkout {
     return covers(this.#options.untrackedPaths, join(this.#options.path, name));
   }
 
-  /** `given`: what the tasks have now. Files that differ only by the version that sent them stay as they are. */
+  /**
+   * Merges the checkout's files with `given`, those that the tasks have now. If the only differences stem from how
+   * another version of Skep would have sent the same files, the old entries are returned, so that no task is replaced.
+   * `wasCopy`: they were sent for a read-only mount.
+   */
   async mergedWith(given: Contents | undefined, wasCopy = false): Promise<Selected> {
     const had = given && (wasCopy ? this.#withoutSentData(given.entries) : given.entries);
     const previous = had && { ...given, entries: this.#withoutCache(this.#withoutMetadata(had)) };
+    // `shared` are the entries that a user has made writable for others. They keep their mode, and `keys` stay private.
     const shared = this.#sharedNames(previous);
     const keys = (this.#keys ??= this.#findKeys());
     const merged = await this.#merge(previous, shared, keys);
@@ -162,6 +172,7 @@ export class Selection implements Checkout {
     // Without `hasSetModes`, the sender took every write permission for the umask's.
     const postponed = given.hasSetModes ? [] : [...shared].filter((name) => !this.#hadSameMode(name, given));
     const openKeys = [...keys].filter((name) => merged.entries.get(name)?.mode !== given.entries.get(name)?.mode);
+    // The result without those changes of modes. If it equals what the tasks have, the changes wait for a real one.
     const plain =
       postponed.length + openKeys.length === 0
         ? merged
@@ -278,6 +289,7 @@ export class Selection implements Checkout {
     return entries;
   }
 
+  /** Whether write permissions for others may be just an effect of the umask. It matters only for a writable mount. */
   get #mayHideModes(): boolean {
     return !this.#options.isReadOnly && hidesWriteModes(this.#umask);
   }

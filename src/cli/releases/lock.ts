@@ -48,6 +48,7 @@ export class StackLock {
   static async take(stack: string, body: StackLockRequest, waitMs: number | undefined, context: CommandContext) {
     const request = () => context.client.post<StackLockResponse>(stackPath(stack, "lock"), { body });
     const answer = await whenUnlocked(stack, request, waitMs, context.io);
+    // A held stack rejects automatic deploys, for example because one would undo a manual change.
     if (answer.Held) throw new CliError(answer.Held);
     if (answer.Skipped) throw new Skipped(answer.Skipped);
     return new StackLock(stack, answer, context);

@@ -57,6 +57,8 @@ export function checkRotations(stack: string, payloads: readonly PayloadChange[]
 export function manualScaleOf({ name, spec, present }: Candidate, isAuto: boolean) {
   const replicas = present?.Spec.Mode.Replicated?.Replicas ?? undefined;
   const wanted = spec.Mode.Replicated?.Replicas;
+  // `ScaledFrom` is the deployed number of replicas, and is set if a user has scaled the service since. An automatic
+  // deploy keeps the user's number as long as the file still has the deployed one.
   if (present?.ScaledFrom === undefined || replicas === undefined) return undefined;
   if (replicas === wanted) return { isKept: false };
   const isKept = isAuto && wanted === present.ScaledFrom;

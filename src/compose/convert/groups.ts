@@ -59,10 +59,12 @@ export function withGroups(
     const name = labelOf(leader) ?? names.get(leader);
     return hasOneTask(leader.spec) && name !== noGroup ? name : undefined;
   };
+  // A service without a group still forms a unit with its sidecars and steps, under its leader.
   const members = Map.groupBy(services, (service) => groupOf(service) ?? leaderOf(service));
   const needs = new Map<StackService, ExpectedMember | undefined>();
   return services.map((service) => {
     const name = groupOf(service);
+    // A sidecar runs on its owner's node anyway, so it gets no labels.
     if (ownerOf(service) !== undefined) return { ...service, group: name };
     const group = members.get(name ?? service) ?? [];
     const isLoneStep = name === undefined && service.precedes !== undefined;
@@ -119,9 +121,10 @@ function mayJoin(spec: ServiceSpec): boolean {
 /**
  * The services that mount each volume or directory that one of them writes.
  *
- * A directory or an external volume may exist on several nodes, as on NFS, so its users may be meant to run apart.
- * Outside the project it counts only if a user also shares something else with other services. Otherwise its home
- * brings the users together, if it turns out to be local.
+ * The stack's own volumes always count. A directory or an external volume may exist on several nodes, as on NFS, so
+ * it does not count if the file asks for different nodes for its users. Otherwise a directory of the project counts.
+ * Any other source counts only if one of its users also shares data with a different set of services. If not, the
+ * scheduler brings the users together on the node with the data, should that turn out to be local.
  */
 function usersOfSharedData(
   services: readonly StackService[],

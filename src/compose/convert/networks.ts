@@ -37,6 +37,7 @@ export function convertNetworks(scope: Scope): readonly StackNetwork[] {
     if ((givenNames.get(name) ?? given) !== given)
       network.refuse(`another network is also named ${name}. Rename one of the two.`);
     givenNames.set(name, given);
+    // A name that is not a valid DNS label is altered. That is worth a warning only if the user has chosen the name.
     if (name !== given && given !== `${scope.name}_${key}`)
       network.warn(`this name is not valid in a swarm, so the network is named ${name}`, {
         kind: "renamed",
@@ -147,6 +148,7 @@ export function convertAttachments(
   // A sidecar gets no network of its own, even from a manager or a node that ignores its label.
   if (namesAnother(service.at("network_mode"))) return [{ Target: "none" }];
   const attachments = requestedAttachments(service, joining, scope);
+  // The rest takes a service off the engine's bridge. It keeps its other networks, or else joins the default one.
   const others = attachments.filter(({ Target }) => Target !== "bridge");
   if (!joining.leavesBridge || others.length === attachments.length) return attachments;
   const cause = service.at("networks").exists ? service.at("networks") : service.at("network_mode");

@@ -87,9 +87,11 @@ function jobSpec(Name: string, step: Value, service: ServiceSpec, scope: Scope):
     ...own,
     ...sharingLabelsIn(TaskTemplate.ContainerSpec?.Labels ?? {}),
   });
+  // Loading has merged the env files into `environment`. Any key that is still unread gets a warning.
   step.at("env_file").accept();
   step.ignoreRest("a step has the value of its service");
   const inherited = Object.entries(Labels ?? {}).filter(([name]) => mountLabels.includes(name));
+  // The job's name usually tells its service, as in `shop_web-pre-start-1`. If it was shortened, a label does.
   const link = Name.replace(/-pre-start-\d+$/, "") === owner ? {} : { [preStartOfLabel]: owner };
   return {
     Name,

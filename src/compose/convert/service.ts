@@ -53,7 +53,7 @@ export interface StackService {
   readonly pullPolicy?: PullPolicy | undefined;
   /** The key `platform`, with its operating system. */
   readonly platform?: string | undefined;
-  /** A spec with the build of its tag that the service gets, in place of the one that it runs. */
+  /** In a Compose project: a spec with the exact image that the project has chosen for the service's tag. */
   readonly currentBuild?: ServiceSpec;
   /** Set when a build has decided the image, so that no registry is asked. */
   readonly isPinned?: boolean;
@@ -91,7 +91,7 @@ export async function convertService(key: string, role: Role, scope: Scope): Pro
   const Networks = convertAttachments(service, role, scope);
   const portless =
     !namesAnother(service.at("network_mode")) && Networks.find(({ Target }) => Target === "host" || Target === "none");
-  // Loading has applied the profiles.
+  // Reading a key marks it as known, so that it gets no warning. Loading has applied the profiles already.
   service.at("profiles");
   const Name = serviceNameOf(key, scope);
   const Labels = { ...stackLabels(deploy, scope), [stackImageLabel]: container.Image ?? "" };

@@ -38,12 +38,14 @@ class Sidecars {
     this.#scope = scope;
   }
 
+  /** Makes the service a sidecar if its `network_mode`, `pid` or `ipc` names another service. */
   join(key: string, names: readonly string[]): void {
     const service = this.#value(key);
     const sharing = sharingOf(service, this.#scope);
     if (sharing === undefined) return;
     const { options, cause } = sharing;
     const owner = this.services.get(sharing.owner) ?? cause.refuse(`${sharing.owner} has no container to share`);
+    // An owner may be a sidecar itself. The service at the end of that chain decides the number of tasks.
     const root = this.#spec(this.#provider(key, () => true));
     if (isJob(owner.spec)) cause.refuse(`${sharing.owner} is a job, so its namespaces end with it`);
     if (this.#spec(key).Mode.Replicated?.Replicas === 0) {
@@ -83,7 +85,10 @@ class Sidecars {
     if (terms.size > 0) this.#label(key, { [volumesFrom.name]: [...terms.values()].join() });
   }
 
-  /** Whether each task of the service gets a task of the source on its node. With equal replicas it becomes a sidecar. */
+  /**
+   * Whether each task of the service will have a task of `source` on its node. Two single tasks are placed together
+   * anyway. If both have the same mode and replicas, this makes the service a sidecar of `source`.
+   */
   #meets(key: string, source: StackService): boolean {
     const spec = this.#spec(key);
     const owner = spec.TaskTemplate.ContainerSpec?.Labels?.[sidecarLabel.name]?.split(":")[0];
@@ -91,11 +96,13 @@ class Sidecars {
     if (areKeptApart([spec, source.spec])) return false;
     if (hasOneTask(spec) && hasOneTask(source.spec)) return true;
     if (owner !== undefined || isJob(spec) || !deepEqual(spec.Mode, source.spec.Mode)) return false;
+    // A service with autoscaling or canaries decides its own number of tasks, so it cannot be a sidecar.
     if (Object.keys(spec.Labels ?? {}).some(isOwnerLabel)) return false;
     this.#follow(key, source.name, source.spec);
     return true;
   }
 
+  /** Labels the service as a sidecar and, unless it is a job, gives it the owner's mode and replicas. */
   #follow(key: string, label: string, { Mode, Name }: ServiceSpec): void {
     this.#label(key, { [sidecarLabel.name]: label });
     if (isJob(this.#spec(key))) return;

@@ -15,7 +15,9 @@ export class Value {
   readonly place: Place;
   readonly #warnings: Warnings;
   readonly #read = new Map<string, Value>();
+  /** It was accepted or ignored as a whole, so its unread keys get no warning. */
   #isSettled = false;
+  /** For an ignored value: what happens instead, in the words of its warning. */
   #instead: string | undefined;
 
   constructor(tree: Tree | undefined, parent: Place, warnings: Warnings) {
@@ -24,6 +26,7 @@ export class Value {
     this.#warnings = warnings;
   }
 
+  /** Also marks the key as read. */
   at(key: string): Value {
     return this.#child(key, child(this.tree, key));
   }

@@ -100,7 +100,7 @@ export async function withDotenv(given: readonly Source[], reading: ReadContext)
     const value = values.get(name);
     return reading.lookup(name) ?? (value && usedText(value));
   };
-  // With the same function, `Includes` sees that the variables are the same.
+  // If the files add no variable, the old function is returned: `Includes` caches an included file by that function.
   return [...values.keys()].every((name) => reading.lookup(name) !== undefined) ? reading.lookup : lookup;
 }
 

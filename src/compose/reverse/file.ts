@@ -118,6 +118,7 @@ export class ReversedFile {
     const isIdle = (Spec.Mode.Replicated?.Replicas ?? Spec.Mode.ReplicatedJob?.TotalCompletions) === 0;
     return {
       ...keys,
+      // An image whose name the export has changed comes with the archive, and no registry has it.
       pull_policy: keys["image"] === Spec.TaskTemplate.ContainerSpec?.Image ? undefined : "never",
       ports: [...(keys["ports"] as readonly Keys[]), ...this.#portsOfSites(Spec)],
       depends_on: { ...this.#dependencies(owner), ...Object.fromEntries(completed) },
@@ -134,6 +135,7 @@ export class ReversedFile {
     const { [volumesFrom.name]: sharers, [sidecarLabel.name]: sidecar, ...labels } = ownLabels(container.Labels);
     const [owner, options = ""] = sidecar?.split(":") ?? [];
     const shared = (kind: string) => options.split(",").includes(kind) && `service:${this.#keyOf(owner)}`;
+    // Only the short form under `tmpfs` can express mount options, so those mounts are not listed under `volumes`.
     const lines = mountsOf(Spec).filter(({ TmpfsOptions }) => TmpfsOptions?.Options?.length);
     return {
       image: this.#layout.imageOf(container.Image ?? ""),
@@ -141,6 +143,7 @@ export class ReversedFile {
       hostname: container.Hostname && this.#plain(container.Hostname, Spec),
       ...containerKeys(Spec),
       ...this.#variables(service),
+      // `network_mode`, `pid` and `ipc` imply a sidecar. One that shares no namespace keeps its label.
       labels: { ...labels, ...(!/network|pid|ipc/.test(options) && { [sidecarLabel.name]: sidecar }) },
       volumes: mountsOf(Spec).flatMap((mount) => (lines.includes(mount) ? [] : this.#mount(mount, Spec))),
       tmpfs: lines.map(

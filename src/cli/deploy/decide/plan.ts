@@ -29,7 +29,10 @@ export function planDeploy(
 ): ProjectPlan {
   const { file, orphans } = selection;
   const { resources, trials } = prepared;
+  // A placeholder is a service without replicas that only hosts a one-off task, so it does not count as existing.
   const isNew = (name: string): boolean => !members.some((each) => objectName(each) === name && !each.Placeholder);
+  // A trial is a service's new spec with its dry run. `present` is the service in the swarm, and a `pre_start` step
+  // `precedes` its service. `jobs` says which of the existing jobs must run again, and which are skipped.
   const started = trials.flatMap(({ present, precedes, role }) =>
     present && role === "deploy" && !(precedes && isNew(precedes.service)) ? present : [],
   );
@@ -38,7 +41,8 @@ export function planDeploy(
     .filter(({ name }) => !jobs?.skipped.has(name))
     .map((trial) => {
       // A step follows its service, which `--no-recreate` creates if it does not exist.
-      if (!request.flags["no-recreate"] || (trial.precedes && isNew(trial.precedes.service))) return withDue(trial);
+      if (!request.flags["no-recreate"] || (trial.precedes && isNew(trial.precedes.service)))
+        return withDeferredLabels(trial);
       return withoutRecreation(trial, jobs?.due.get(trial.name) === "again");
     })
     .flatMap((trial) => serviceOperation(trial, request, prepared) ?? [])
@@ -104,8 +108,11 @@ export function planDeploy(
   return { name: file.name, operations, warnings, refusals, payloadIds: resources.ids, takesPoint };
 }
 
-/** Adds the deferred parts if the service changes anyway. A change of its replicas alone must stay just that. */
-function withDue(trial: Trial): Trial {
+/**
+ * Changes to bookkeeping labels are deferred, so that they cause no update of their own. This adds them if the service
+ * changes anyway, in more than its number of replicas.
+ */
+function withDeferredLabels(trial: Trial): Trial {
   const { action, spec, deferred, precedes, plan } = trial;
   const isChanged = precedes ? action !== "keep" : plan.Changes.some(({ Field }) => !Field.startsWith("Mode"));
   return deferred && (isChanged || action === "replace") ? { ...trial, spec: withDeferred(spec, deferred) } : trial;
@@ -139,17 +146,21 @@ function serviceOperation(
     hasConflict: inConflict.includes(name),
     hiddenVariables: takeover.variables.get(name),
   } as const;
+  // The service only hosts a one-off task. It keeps its spec if it exists, and is otherwise created as a placeholder.
   if (role === "run") {
     const host = present ? ({ action: "keep" } as const) : { spec: placeholderSpec(trial) };
     return { ...operation, ...host, goal: "one-off", oneOffSpec: spec, after: [], causes: [] };
   }
+  // `receive`: the service is not selected, and only takes the ports, sites or aliases of one that is.
   if (role === "receive" && action === "keep") return undefined;
   if (command !== "create")
     return { ...operation, goal: role === "receive" && present?.Stopped ? "stopped" : "running" };
+  // The rest is for `compose create`, which leaves a service stopped unless its running tasks can stay.
   const keepsTasks = flags["no-recreate"] || !plan.Rollout;
   if (action !== "update" || !present?.ServiceStatus?.RunningTasks || !keepsTasks)
     return { ...operation, goal: "stopped" };
-  // As in Compose, a container that would stay the same keeps running. It gets its new ports and sites, but no sibling.
+  // As in Compose, a container that would stay the same keeps running. The service gets its new ports and sites, but
+  // keeps its number of replicas.
   const isChanged = plan.Changes.some(({ Field }) => !Field.startsWith("Mode"));
   const isScaledManually = present.ScaledFrom !== undefined;
   return isChanged
@@ -228,7 +239,10 @@ function reasonsOf({ role, goal, action, precedes, causes }: ServiceOperation): 
   ].flatMap((text) => text || []);
 }
 
-/** The services that the command leaves alone get a fresh build at their next `up`. */
+/**
+ * Saves the user's answers and the newly chosen images in the project's record. A service that the command leaves alone
+ * gets such an image at its next `up`.
+ */
 function recordOperations(
   name: string,
   request: DeployRequest,

@@ -32,7 +32,7 @@ type Labels = Readonly<Record<string, string>>;
 
 export interface SiteTrial {
   readonly labels: ServiceSpec["Labels"];
-  /** What the deploy provides first. */
+  /** Why the trial lacks the real labels: a phrase for each thing that the deploy must provide first. */
   readonly pending: readonly string[];
   /** The services that must give up the proxy's ports first. */
   readonly after: readonly string[];
@@ -67,7 +67,10 @@ export function siteTrial(
   return pending.length > trial.pending.length ? { ...trial, labels, pending } : trial;
 }
 
-/** Does the leader's check of a password, which the trial lacks. */
+/**
+ * Refuses a password that clients could bypass through a published port. The leader checks that too, but cannot in a
+ * trial without the new password label.
+ */
 function refuseOpenPort({ Name, Labels, EndpointSpec }: ServiceSpec): void {
   const targets = EndpointSpec?.Ports?.flatMap(({ Protocol = "tcp", TargetPort = 0 }) =>
     Protocol === "tcp" ? TargetPort : [],
@@ -90,6 +93,7 @@ function routeTrial(
 ): SiteTrial {
   const labels = Labels ?? {};
   if (labels[httpRoutes.name] === undefined) return { labels: Labels, pending: [], after: [] };
+  // The services that publish port 80 or 443 so far, such as a Traefik that this deploy removes.
   const holders = proxyPorts.flatMap((port) => freed.get(`${port}/tcp`) ?? []);
   const after = [...new Set(holders)].filter((name) => name !== Name);
   const without = (pattern: RegExp) => Object.fromEntries(Object.entries(labels).filter(([key]) => !pattern.test(key)));
@@ -104,7 +108,8 @@ function routeTrial(
   const change = changeOf(changes, "secret", secret, labels);
   const isAsBefore = httpLabels.every(({ name }) => labels[name] === present?.Labels?.[name]);
   if (secret === undefined || change === undefined || isAsBefore) return { labels: Labels, pending: [], after };
-  // Plain routes need no certificate, and still show whether the names are free.
+  // The trial gives each route the scheme `http://`, as in `shop.example` → `http://shop.example`. Such routes need no
+  // certificate, and still show whether the names are free.
   const plain = labels[httpRoutes.name]?.replace(/(?<=^|[,\s])(?:https?:\/\/)?(?=[^,\s])/gi, "http://") ?? "";
   return {
     labels: { ...without(/^skep\.(http\.certificate|canary)\b/), [httpRoutes.name]: plain },
@@ -120,7 +125,10 @@ export function withoutTrialSites(plan: Plan, { pending }: SiteTrial): Plan {
   return { ...plan, Changes, Notes: (plan.Notes ?? []).filter(({ Feature }) => Feature !== "sites") };
 }
 
-/** Corrects the site notes. The plan of the whole stack has the same trial as the plan of the service `alone`. */
+/**
+ * Drops the site notes from the whole stack's plan, `together`, if the service's own plan, `alone`, has none. Both were
+ * made with the same trial labels, but only `alone` has been through `withoutTrialSites`.
+ */
 export function withSiteNotesOf(alone: Plan, together: Plan): Plan {
   if (!together.Notes || alone.Notes?.some(({ Feature }) => Feature === "sites")) return together;
   return { ...together, Notes: together.Notes.filter(({ Feature }) => Feature !== "sites") };

@@ -11,7 +11,10 @@ import {
 } from "../../../docker/index.ts";
 import { expectedMembersLabel, isPlatform } from "../../../model/index.ts";
 
-/** A file describes the whole service. In an older version of the API, an update would keep the settings of swap. */
+/**
+ * The API version in which specs are sent. In an older one, an update would keep swap settings that the spec omits,
+ * whereas a file describes the whole service.
+ */
 export const wholeSpecPrefix = "/v1.52";
 
 export const portKey = ({ PublishedPort, Protocol }: PortConfig): string => `${PublishedPort}/${Protocol}`;
@@ -120,7 +123,10 @@ function platformsKey({ TaskTemplate }: ServiceSpec): string {
   return (platforms ?? []).map(({ OS = "", Architecture = "" }) => `${OS}/${Architecture}`).join();
 }
 
-/** The expected members count only until a service has run, so a change of them is no reason for an update. */
+/**
+ * This label describes the rest of a placement group, so that its first service chooses a node that suits them all. It
+ * matters only until the service has run, so a change to it is no reason for an update.
+ */
 function keepExpectedMembers(spec: ServiceSpec, present: ServiceSpec): ServiceSpec {
   const text = present.Labels?.[expectedMembersLabel];
   if (text === spec.Labels?.[expectedMembersLabel]) return spec;

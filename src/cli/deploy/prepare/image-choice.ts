@@ -36,8 +36,9 @@ export class Images {
   }
 
   /**
-   * Pins the digest. If the registry is silent, an unchanged image keeps its own, so an outage replaces no task.
-   * `owner`: the present spec of the service or, for a step, of the service whose image it shares.
+   * Pins the image to a digest. If the registry does not respond, an unchanged tag keeps its digest, so an outage
+   * replaces no task. `owner` is the spec whose digest is kept: usually the service's present one or, for a `pre_start`
+   * step, that of the service whose image it shares.
    */
   async choose(
     { spec, pullPolicy }: StackService,
@@ -45,6 +46,7 @@ export class Images {
     owner: ServiceSpec | undefined,
   ): Promise<ChosenImage> {
     const image = taggedImageOf(spec);
+    // A stored image was built for the stack and is held by the managers, so no pull policy applies to it.
     const policy = isStoredImage(image) ? undefined : effectivePolicy(pullPolicy, this.#resolve);
     const same = owner && namesImage(owner, image) ? owner : undefined;
     const found = (await this.#looksUp(image, policy, same)) ? await this.#sources.lookUp(image) : undefined;
@@ -67,11 +69,13 @@ export class Images {
     };
   }
 
-  /** `same`: the present spec, if it names this image. */
+  /** Whether to ask the registry for the tag's digest. `same`: the present spec, if it names this image. */
   async #looksUp(image: string, policy: PullPolicy | undefined, same: ServiceSpec | undefined): Promise<boolean> {
     if (this.#resolve === "never" || policy?.kind === "never" || (same && this.#resolve === "changed")) return false;
     if (policy?.kind !== "missing") return true;
     if (policy.refreshMs === undefined) return !same && (await this.#sources.presence(image)) !== "present";
+    // A policy such as `daily` has a period. The label then holds `missing` and the time since which the digest is
+    // used.
     const sinceMs = Date.parse(same?.Labels?.[pullLabel]?.split(" ")[1] ?? "");
     return Number.isNaN(sinceMs) || Math.abs(this.#context.io.now() - sinceMs) >= policy.refreshMs;
   }
@@ -109,6 +113,7 @@ export class Images {
     );
   }
 
+  /** Describes a failed lookup of the tag that the service runs already, which may hide a newer image. */
   async #unchecked(
     image: string,
     reason: string,
@@ -150,7 +155,7 @@ function withPullLabel(
   const before = pullPolicyOf(present?.Labels, image);
   const after = policy?.kind === "always" ? undefined : policy?.kind;
   const actsAlike = before === after || (hasDigest(image) && before !== "never" && after !== "never");
-  // Each update runs a job again.
+  // A job keeps its old label even if the policy differs, because any update would run it again.
   const stays = present !== undefined && taggedImageOf(present) === image && (actsAlike || isJob(spec));
   const isTimed = policy?.kind === "missing" && policy.refreshMs !== undefined;
   const value = stays ? present.Labels?.[pullLabel] : isTimed ? `missing ${new Date(nowMs).toISOString()}` : after;

@@ -21,7 +21,10 @@ import type { DeployRequest } from "../request.ts";
 import { type ChosenImage, Images, namesImage } from "./image-choice.ts";
 import { hasImageAlready } from "./local-mounts.ts";
 
-/** The services that stand in for the image mounts of these services. That of a step precedes that of its service. */
+/**
+ * One stand-in for each image mount, named like `shop_web:/assets`. The stand-in of a `pre_start` step's mount is a
+ * step of the stand-in for the same target in its service.
+ */
 export function standInsOf(services: readonly StackService[]): readonly StackService[] {
   return services.flatMap(({ name, key, origin, spec, pullPolicy, precedes }) =>
     mountsOf(spec)
@@ -61,6 +64,7 @@ export async function withMountedImages(
   const images = new Images(stack.name, flags, context);
   const presentOf = (name: string) => present.find((each) => objectName(each) === name);
   const choose = async (standIn: StackService): Promise<ChosenImage> => {
+    // `isPinned`: a build has decided the image. `currentBuild`: the image that the project has recorded for the tag.
     const { name, isPinned, currentBuild, precedes } = standIn;
     const member = presentOf(name);
     const now = member?.Spec;
@@ -107,7 +111,9 @@ export async function withMountedImages(
   return { ...stack, services };
 }
 
-/** An ID or a template names no image that could be looked up, and the managers' own names are final. */
+/**
+ * Whether the mount names an image to look up. An ID or a template does not, nor does an image that the managers store.
+ */
 function namesRepository({ Type, Source = "" }: Mount): boolean {
   const isId = /^(sha256:)?[0-9a-f]{12,}$/.test(Source);
   return Type === "image" && !isId && !isStoredImage(Source) && parseImage(Source) !== undefined;

@@ -62,6 +62,8 @@ export class Questions {
       path.startsWith("services.")
         ? this.#created.some(({ key, precedes }) => !precedes && `${path}.`.startsWith(`services.${key}.`))
         : this.#isFirst;
+    // A message has the form `FILE:LINE: services.web.KEY: REASON`. A key outside `services` matters only in the first
+    // deploy.
     const keys = this.#stack.unsupported
       .map((message) => message.split(": ")[1] ?? message)
       .filter((key) => isNew(key) && !this.#earlier.accepted.includes(key));
@@ -85,6 +87,8 @@ export class Questions {
       .flatMap(({ spec }) => mountsOf(spec))
       .map(({ Source = "" }) => Source)
       .filter((path) => this.#stack.projectPaths.has(path));
+    // Earlier answers apply again to the services that are created. Of the mount and the named path, the inner one is
+    // sent.
     const remembered = this.#earlier.sent.flatMap((named) =>
       mounted.flatMap((path) =>
         pathsOverlap(path, named) ? { path: isWithin(path, named) ? path : named, named } : [],
@@ -98,6 +102,7 @@ export class Questions {
     if (sendable.length > 0 && (await this.#ask(`Send ${namesOf(sendable)} to the swarm?`))) {
       this.answers.sent.push(
         ...sendable.flatMap((each) =>
+          // If tasks write inside the directory, the answer covers only the listed files.
           each.hasDataInside ? each.names.map((name) => resolve(each.path, relative(each.shown, name))) : each.path,
         ),
       );
@@ -128,6 +133,7 @@ export class Questions {
     return outdated.map(({ path }) => path);
   }
 
+  /** The paths with unsent files that only new services mount, and that the user has not accepted before. */
   #unsent({ leftBehind }: Prepared): Unsent {
     return leftBehind.filter(
       ({ path, services }) =>

@@ -61,7 +61,8 @@ export function chainsThatDrop(
 function verdictOf(chains: Chains, chain: string, depth = 0): string | undefined {
   for (const { conditions, namesSource, namesPort, target, isGoto } of chains.get(chain) ?? []) {
     if (conditions.includes(false) || depth > depthMax) continue;
-    // A port that is open for some clients is closed for the others on purpose.
+    // A rule for some clients counts only if it names the port. If it accepts them, the port is closed to the others on
+    // purpose, which is not reported. A rule that admits an office to every port says nothing about this one.
     if (namesSource && !namesPort) continue;
     const isSure = !namesSource && !conditions.includes(undefined);
     if (target === "return" && isSure) return undefined;
@@ -91,6 +92,7 @@ export function iptablesPolicy(listing: string, chain: string): string {
 export function iptablesChains(listing: string, packet: Packet): Chains {
   const chains = new Map<string, Rule[]>();
   for (const [, chain = "", text = ""] of listing.matchAll(/^-A (\S+) (.*)$/gm)) {
+    // Gives each option one word as its value: `--match-set office src` becomes `--match-set office/src`.
     const rest = text.replace(/"(\\.|[^"\\])*"/g, "text").replace(/(--tcp-flags|--match-set) (\S+) /g, "$1 $2/");
     const [, matches = "", jump, target = ""] = /^(.*?)-([jg]) (\S+)/.exec(rest) ?? [];
     const options = [...matches.matchAll(/(! )?(--?[a-z][\w-]*)(?: ([^-! ]\S*))?/g)];
@@ -142,6 +144,7 @@ function strangerOptionHolds(flag: string, value: string, port: number, { destin
     case "--ctstate":
       return forwarded && value.includes("DNAT") ? true : undefined;
     case "--tcp-flags":
+      // The value is `MASK/SET`. A first packet has only SYN set, so it matches `FIN,SYN/SYN` and `FIN,ACK/NONE`.
       return /SYN.*\/SYN$/.test(value) || /^(?!.*SYN).*\/NONE$/.test(value);
     // A first packet is within every rate limit.
     case "--limit":

@@ -65,6 +65,7 @@ export class ContentsReader {
     } catch (error) {
       if (error instanceof CliError) throw error;
       const reason = `${messageOf(error)}${error instanceof TooLarge ? ". Put the files into the image, or into a volume" : ""}`;
+      // A path that cannot be sent is no error if the tasks can mount the nodes' own directory instead.
       if (mayStayOnNodes(state, plan.kind) && !(error instanceof IncompleteCheckout)) return { failure: reason };
       throw refusal(state.path, reason);
     }
@@ -77,6 +78,7 @@ export class ContentsReader {
   async #withChanges(contents: PathContents, state: PathState, plan: MountPlan): Promise<PathContents> {
     const { path } = state;
     const found = (await locatePaths([path], this.#context.client))(path);
+    // The deploy runs on the node, in the very directory that the tasks mount, so they see the changes already.
     if (isNodeDirectory(path.path, found)) return { ...contents, outdated: [] };
     const own = (contents.outdated ?? []).flatMap(({ name, isOwn }) =>
       isOwn ? { path: join(path.path, name), except: [] } : [],
@@ -85,17 +87,20 @@ export class ContentsReader {
     return this.#read(state, plan, [...this.#untrackedPaths, ...own]);
   }
 
+  /** `kind` is `copy` for a read-only copy of the files, and `synced` for a writable directory that gets them. */
   async #read(state: PathState, { kind }: MountPlan, sent: readonly UntrackedPath[]): Promise<PathContents> {
     const { path, stack } = state;
     const selection = await this.#select(state, kind === "copy", sent);
     if (!fitsArchive(selection.entries) && mayStayOnNodes(state, kind)) requireRequestIfBound(state);
     const packer = new Packer({ ...path, stack, isQuiet: this.#isQuiet }, this.#context);
     await packer.scan(selection.entries);
+    // The image with the files that the last deploy sent. Without one, this is the path's first upload.
     const present = presentImageOf(path) ?? (kind === "synced" ? await this.#withheldVersion(state) : undefined);
     if (present && localKindOf(path.path) === undefined) {
       selection.checkPlaceholders(undefined, undefined, path.shown);
       return { image: present, notes: [absentNote] };
     }
+    // The files of this checkout alone, before any that an earlier deploy sent are merged in.
     const own = await selection.mergedWith(undefined);
     const leftBehind = shownNames(path, own.leftBehind);
     const placeholders = present ? [] : selection.checkPlaceholders([], undefined, path.shown);
@@ -108,7 +113,8 @@ export class ContentsReader {
     }
     if (await this.#isStoredAs(present, packer.tagOf(own), state)) return { image: present, leftBehind };
     const downloaded = await downloadContents({ name: present, stack }, this.#context);
-    // Without a record, a writable mount has only tracked files.
+    // `senders` records which checkout sent each untracked file. A writable mount without that record has only tracked
+    // files.
     const previous =
       downloaded && path.present?.Type !== "image"
         ? { ...downloaded, senders: downloaded.senders ?? new Map() }

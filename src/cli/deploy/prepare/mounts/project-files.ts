@@ -35,7 +35,10 @@ export interface StaleFiles {
   readonly services: readonly string[];
   /** The project files that have changed since. */
   readonly changed: readonly string[];
-  /** The files of another CI job. Without either, the flag names a parent, but tasks keep data in this directory. */
+  /**
+   * The files that another CI job has sent. If there are none and `changed` is empty, the entry is a directory that
+   * `--send-untracked` covers through a parent, but that is left out because tasks keep data in it.
+   */
   readonly contested?: readonly string[];
 }
 
@@ -52,7 +55,7 @@ const leftBehindShownMax = 200;
 export class ProjectFiles {
   /** In a plan: the paths with new content, by the name of each service that mounts them. */
   readonly unsent = new Map<string, string[]>();
-  /** The names of the services that report a conflict before the deploy. */
+  /** The services whose node has kept its own version of a project file, as reported before the deploy. */
   inConflict: readonly string[] = [];
   readonly #options: FilesOptions;
   readonly #context: CommandContext;
@@ -102,6 +105,7 @@ export class ProjectFiles {
     this.inConflict = inConflict;
     return withBinds(
       withReplaced(stack, { given: replaced, inConflict }, paths, this.#options),
+      // Without `CreateMountpoint`, a node that lacks a required file rejects the task.
       ({ BindOptions, ...mount }) => {
         if (!required.includes(mount.Source ?? "")) return undefined;
         const { CreateMountpoint: _, ...options } = BindOptions ?? {};
@@ -144,6 +148,7 @@ export class ProjectFiles {
 
   /** The files that the user expects the tasks to get, and that the deploy does not send. */
   get stale(): readonly StaleFiles[] {
+    // Only the paths of this command line count, which come before the remembered ones.
     const withheld = this.#untrackedPaths.slice(0, this.#options.untracked.length).flatMap(({ except }) => except);
     return this.#all.flatMap(({ plan, contents, state }) => {
       const { path, shown } = state.path;
@@ -226,6 +231,7 @@ export class ProjectFiles {
     await mapAtMost(due, pathsAtOnce, async (each) => {
       each.contents = await reader.read(each.state, each.plan);
       const { image, upload, failure } = each.contents;
+      // A path with nothing to send falls back to a plain bind mount.
       if (image || upload || each.plan.kind === "bind") return;
       const reason = failure ?? "Git tracks no files there";
       each.plan = { kind: "bind", source: each.state.path.source, reason, isLeftBehind: failure !== undefined };
@@ -235,6 +241,7 @@ export class ProjectFiles {
     return withBinds(stack, (mount) => {
       const each = sent.find(({ state }) => state.path.source === mount.Source);
       const image = each && (images.get(each) ?? presentImageOf(each.state.path));
+      // A synced bind mount names the image with its files in `Files`. A copy is replaced by a mount of that image.
       if (each?.plan.kind !== "copy") return image ? [{ ...mount, Files: image }] : undefined;
       return image ? [{ Type: "image", Source: image, Target: mount.Target ?? "", ReadOnly: true }] : [];
     });
