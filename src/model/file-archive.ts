@@ -25,6 +25,7 @@ const paxBytesMax = 64 * 1024;
 export function tarHeaderOf({ name, type, mode, size = 0, target = "" }: ArchiveEntry): Buffer {
   const path = name === "" ? sentRootName : `${sentRootName}/${name}`;
   const fields = { flag: typeFlags[type], mode: mode || (type === "directory" ? 0o755 : 0o644), size, target };
+  // ustar splits a long path at a slash, into a prefix of up to 155 characters and a name of up to 100.
   const cut = path.length > nameLengthMax ? path.indexOf("/", path.length - nameLengthMax - 1) : -1;
   const fits = path.length - cut - 1 <= nameLengthMax && cut <= prefixLengthMax;
   if (fits && Buffer.byteLength(path) === path.length && Buffer.byteLength(target) <= nameLengthMax)
@@ -163,7 +164,8 @@ function ustarBlock(
     for (let at = start; at < end; at++) checksum += block[at] ?? 0;
   };
   put(0, name);
-  // The checksum counts its own field as spaces.
+  // At 100: mode, uid, gid, size, mtime, checksum (spaces while it is being computed), type and link target. At 257:
+  // the magic and version. At 329: the device numbers and the path's prefix.
   put(100, `${octal(mode & 0o7777, 6)}\x00000000 \x00000000 \0${octal(size, 11)}00000000000         ${flag}${target}`);
   put(257, "ustar\x0000");
   put(329, `000000 \x00000000 \0${prefix}`);

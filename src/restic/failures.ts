@@ -76,7 +76,7 @@ const patterns: readonly (readonly [Cause, RegExp])[] = [
   ["failing", /returned error, retrying/],
 ];
 
-/** Tell the leader what a failure on a node means. */
+/** The error codes by which the leader recognizes these causes when a node reports a failure. */
 const codes: Readonly<Partial<Record<Cause, ErrorCode>>> = {
   damaged: "bad-backup",
   noSnapshot: "bad-backup",
@@ -179,12 +179,14 @@ function withoutNames(line: string): string {
 /** `code` is undefined if restic did not end by itself. */
 export function failureOf(repository: Repository, code: number | undefined, lines: readonly string[]): SwarmError {
   const byCode = exitCauses[code ?? 0];
+  // For a lock, the output is searched too, so that the error can quote restic's line about who holds it.
   if (byCode !== undefined && byCode !== "locked") return new ResticFailure(byCode, repository);
   // A request that failed once may have succeeded later, so restic's last words count first.
   for (const some of [lines.filter((line) => !line.includes("returned error, retrying")), lines]) {
     for (const [cause, pattern] of patterns) {
       const line = some.findLast((each) => pattern.test(withoutNames(each)));
       if (line === undefined) continue;
+      // A staging path is on this host, so it is the local disk that is full, and not the target.
       const isLocal = cause === "full" && /\.skep-staging-/.test(line);
       return new ResticFailure(isLocal ? "localFull" : cause, repository, line);
     }
@@ -195,6 +197,7 @@ export function failureOf(repository: Repository, code: number | undefined, line
 
 /** Cleans restic's text. A server may repeat a key in its answer, and a file's name may have control characters. */
 function shown(text: string, { env, password }: Repository): string {
+  // Every variable of the target counts as a secret and is masked, except for harmless settings such as the region.
   const secrets = [
     password,
     ...Object.entries(env).flatMap(([key, value]) => (/REGION|NO_PROXY|COMPRESSION|SIZE|ROLE/.test(key) ? [] : value)),

@@ -21,7 +21,10 @@ import { changed, servingTasks, youngestCanary } from "./rows.ts";
 const periodMs = 2_000;
 /** The first reports may still have the requests of earlier canaries. */
 const settleMs = 3_000;
-/** A second test begins again after this time, so that hours without a fault cannot hide a new fault. */
+/**
+ * Errors are tested twice: since the canaries started, and over a *span* that starts anew after this time. Otherwise
+ * hours of good responses would hide errors that have only just begun.
+ */
 const spanMs = 5 * 60_000;
 
 export interface AnswerWatcherModules extends WriterModules {
@@ -35,7 +38,7 @@ interface Watch {
   /** The totals when the count began, and when its latest span began. */
   first?: SideCounts;
   span?: { readonly atMs: number; readonly totals: SideCounts };
-  /** Since when the canaries have been blocked, or have not been. */
+  /** Whether too little evidence keeps the canaries from being promoted, and when that last changed. */
   blocked?: { readonly is: boolean; readonly sinceMs: number };
 }
 
@@ -100,6 +103,7 @@ export class AnswerWatcher extends LeaderLoop<AnswerWatcherModules> {
       forMs: nowMs - watch.blocked.sinceMs,
       wasBlocked: false,
     };
+    // `changed` promotes the canaries if they are due, or else updates the service's note on why they wait.
     await this.#write((view) => changed(view, youngest, observation, clock.now()));
   }
 

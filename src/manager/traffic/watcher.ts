@@ -33,7 +33,7 @@ interface Count {
   readonly tallies: ReadonlyMap<string, Tally>;
   readonly endedRequests: number;
   readonly assessment: TrafficAssessment;
-  /** Since when the canaries have been blocked, or have not been. */
+  /** When the assessment last changed between blocking the promotion and allowing it. */
   readonly sinceMs: number;
   readonly wasBlocked: boolean;
 }
@@ -75,7 +75,7 @@ export class TrafficWatcher extends LeaderLoop<TrafficWatcherModules> {
     const { store } = this.modules;
     const service = store.table("service").get(id);
     if (!service?.updateStatus?.canary) this.#ages.forget(id);
-    // The responses of a site say more than its packets, so answer-watcher.ts has its canaries.
+    // A service behind the built-in proxy (a *site*) is left to answer-watcher.ts, which compares status codes.
     if (!isWatched(store, service) || specOf(store, service).sites) this.#watches.delete(id);
     else if (!this.#watches.has(id)) {
       this.#watches.set(id, { nextMs: 0 });
@@ -89,6 +89,7 @@ export class TrafficWatcher extends LeaderLoop<TrafficWatcherModules> {
     const tasks = servingTasks(store, id);
     const byNode = new Map<string, string[]>();
     for (const task of tasks) append(byNode, task.nodeId, task.id);
+    // The larger of two numbers: the service's tasks on its fullest node, and the watched services.
     const counts = [...byNode.values()].reduce((most, { length }) => Math.max(most, length), this.#watches.size);
     const periodMs = Math.max(periodMinMs, counts * periodPerCountMs);
     watch.nextMs = clock.monotonic() + periodMs;
@@ -107,6 +108,7 @@ export class TrafficWatcher extends LeaderLoop<TrafficWatcherModules> {
     const dueInMs = (canaryPromoteAfter.of(specOf(store, service)) ?? 0) - ageMs;
     watch.nextMs = clock.monotonic() + (dueInMs > 0 ? Math.min(dueInMs, periodMs) : periodMs);
     const observation = { ...count, ageMs, forMs: clock.monotonic() - count.sinceMs };
+    // `changed` returns the service with its canaries promoted or its note updated, or undefined if neither is due.
     if (changed(store, youngest, observation, clock.now()) === undefined) return;
     await writer.update((tx) => {
       const next = changed(tx, youngest, observation, clock.now());
@@ -147,6 +149,7 @@ export class TrafficWatcher extends LeaderLoop<TrafficWatcherModules> {
     const nowMs = clock.monotonic();
     const beganMs = before?.beganMs ?? nowMs;
     const isComplete = tasks.every(({ id }) => typeof counts.get(id) === "object");
+    // Received bytes stand in for the requests that a node could not count.
     const samples = isComplete ? {} : samplesOf(youngest.serviceId);
     const tallyOf = (task: Task): Tally =>
       tallied(before?.tallies.get(task.id), {
@@ -157,6 +160,7 @@ export class TrafficWatcher extends LeaderLoop<TrafficWatcherModules> {
         bytesPerSecond: usesHostNetwork(store, task) ? undefined : samples[task.id]?.RxBytesPerSecond,
       });
     const tallies = new Map(tasks.map((task) => [task.id, tallyOf(task)]));
+    // An old task that has ended still proves that there was traffic, so the highest such count is kept.
     let endedRequests = before?.endedRequests ?? 0;
     for (const [id, { isCanary, requests }] of before?.tallies ?? [])
       if (!isCanary && !tallies.has(id)) endedRequests = Math.max(endedRequests, requests);

@@ -10,7 +10,7 @@ import { Histories } from "./histories.ts";
 import { diskUseOf } from "./past/series.ts";
 import { noUsage, Totals } from "./totals.ts";
 
-/** A report counts for this many of its periods. */
+/** A report expires after this many of the node's reporting intervals. */
 const periodsValid = 3;
 /**
  * The maximum number of nodes with a history. The same limit applies to services. Each history takes 16 kB.
@@ -78,6 +78,7 @@ export class UsageCollector {
   /** Counts only the tasks that match the filter. */
   current(filter: Filter): Usage {
     const totals = new Totals();
+    // Runs the generator to its end, which fills `totals`.
     for (const _ of this.#count(totals, filter)) continue;
     // The count has dropped the reports that are no longer valid.
     const { Hosts = {}, Disks = {} } = filter.serviceId === undefined ? this.#machines(filter.nodeId) : {};
@@ -110,7 +111,10 @@ export class UsageCollector {
     return (await this.#totals(signal)).task;
   }
 
-  /** As `current`, without the sums that lack a node which has yet to report to a new leader. It yields meanwhile. */
+  /**
+   * Like `current`, but just after an election it omits each service with a task on a node that has not reported yet,
+   * because that sum would be too low. It yields to other work meanwhile.
+   */
   async completeSums(signal: AbortSignal): Promise<Omit<Usage, "Tasks">> {
     const { store, clock } = this.#modules;
     const totals = await this.#totals(signal);

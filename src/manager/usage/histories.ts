@@ -20,7 +20,10 @@ export class Histories {
   readonly #series = new Map<string, Series>();
   #hasSurplus = false;
 
-  /** A point is the mean of its samples. `onFull` is called when objects begin to lack a series. */
+  /**
+   * A point of a chart is the mean of `ticksPerPoint` samples. `onFull` gets the number of objects beyond `seriesMax`,
+   * each time that the limit is first exceeded.
+   */
   constructor(seriesMax: number, ticksPerPoint: number, onFull: (count: number) => void) {
     this.#seriesMax = seriesMax;
     this.#ring = { first: 0, slots: historyTicks / ticksPerPoint, ticksPerSlot: ticksPerPoint };
@@ -59,6 +62,8 @@ export class Histories {
     }
     for (const [id, sample] of samples) {
       if (!this.#series.has(id) && this.#series.size >= this.#seriesMax) continue;
+      // This reuses the ring buffer of the stored history. It needs no file name, and tasks and nodes have the same
+      // figures as the kind "service".
       const first = () => ({ slots: new Slots("", "service", this.#ring.slots), firstTick: tick, lastTick: tick });
       const series = this.#series.getOrInsertComputed(id, first);
       const values = taskFigures.map((figure) => sample[figure]);

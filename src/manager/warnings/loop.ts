@@ -1,4 +1,5 @@
-// The leader's loop that reads the series once a minute, asks the decisions, and stores the open warnings.
+// The leader's loop for early warnings: a host's memory, CPU or disk is filling up, or a site returns many 5xx. Once a
+// minute it checks the usage history, and stores the open warnings in the rows of the nodes and services.
 
 import { millis, orAborted, wallTime } from "../../base/index.ts";
 import type { ErrorWarning, HostWarning, Node, Service } from "../../gen/skep/v1/objects.ts";
@@ -23,9 +24,12 @@ export class WarningLoop extends LeaderLoop<WarningLoopModules> {
   async work(signal: AbortSignal): Promise<number | void> {
     const { store, time } = this.modules;
     const isOn = settingOf("early-warnings", store.cluster) === "on";
+    // A change of the swarm's settings woke the loop early, and the next look is already scheduled. If the warnings are
+    // off, one more pass follows, which removes the open ones.
     if (isOn && this.isTimerSet) return;
     const isDiskDue = isOn && this.#looks++ % looksPerDiskLook === 0;
     for (const node of [...store.table("node").all()]) await orAborted(this.#lookAtNode(node, isDiskDue), signal);
+    // Only a service with a site has `hidden`, its port for the proxies. A former site may have a warning to remove.
     for (const service of [...store.table("service").all()])
       if (service.hidden ?? service.errorWarning) await orAborted(this.#lookAtService(service), signal);
     // The next look comes as soon as the history has another whole minute.
@@ -60,6 +64,7 @@ export class WarningLoop extends LeaderLoop<WarningLoopModules> {
     const { errorWarning: open, hidden } = current;
     const isWatched = hidden !== undefined && getsEarlyWarnings(store.cluster, specOf(store, current));
     const finding = isWatched ? await siteFinding(current, this.modules) : "end";
+    // A finding is undefined for no change, "end" if no warning applies, or a function that collects a warning's facts.
     if (finding === undefined || (finding === "end" ? !open : !this.#needsWords(open))) return;
     const now = wallTime(clock.now());
     const errorWarning =

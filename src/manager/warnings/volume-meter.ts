@@ -21,7 +21,7 @@ const measureEveryMs = 10 * 60_000;
 const pauseMinMs = 30_000;
 const changedShare = 0.01;
 const nodesAtOnce = 8;
-/** Smaller volumes count as unexplained. */
+/** Only this many of a node's largest volumes are attributed to a disk. The rest counts as unexplained usage. */
 const volumesMax = 500;
 
 export interface VolumeMeterModules extends WriterModules {
@@ -73,9 +73,11 @@ export class VolumeMeter extends LeaderLoop<VolumeMeterModules> {
     const volumes = users.slice(0, volumesMax);
     const value = { disks: disksOf(nodeId).map(({ path }) => path), paths: volumes.map(({ path }) => path) };
     const answer = await calls.call(node, { $case: "listDiskUsers", value }, { withinMs: 2 * diskUsersMs });
+    // An answer with a `kind` is a failed call.
     if ("kind" in answer || answer.disks.length === 0) return undefined;
     return answer.disks.map(({ paths, hasVolumes, ...disk }) => ({
       ...disk,
+      // `users` are what takes up the disk's space. `paths` has the indexes of the volumes that lie on this disk.
       users: [...paths.flatMap((at) => volumes[at] ?? []), ...disk.users],
       prunableBytes: hasVolumes ? prunableBytes : 0,
     }));

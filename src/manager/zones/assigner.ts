@@ -1,4 +1,5 @@
-// The loop that asks nodes for their latency to the reference nodes, and writes `node.zoneIndex`.
+// The loop that groups nodes into *zones* of low mutual latency, and writes `node.zoneIndex`. Each zone has one
+// *reference* node, to which the other nodes measure their latency.
 
 import { millis } from "../../base/index.ts";
 import type { Latency } from "../../gen/skep/v1/dispatcher.ts";
@@ -59,7 +60,7 @@ export class ZoneAssigner extends LeaderLoop<ZoneModules> {
     const entries = nodes.map((node) => ({ node, progress: this.#progressOf(node, references) }));
     this.#progress = new Map(entries.map(({ node, progress }) => [node.id, progress]));
     const isReference = (node: Node): boolean => references.get(zoneIndexOf(node)) === node;
-    // The references are taken last, so that a merge finds their members measured.
+    // The list is consumed from its end. When a reference moves to another zone, its settled members move with it.
     const due = entries
       .filter(({ progress }) => progress.dueAtMs <= clock.monotonic())
       .sort((a, b) => Number(isReference(b.node)) - Number(isReference(a.node)));
@@ -129,6 +130,7 @@ export class ZoneAssigner extends LeaderLoop<ZoneModules> {
     progress.farSinceMs ??= nowMs;
     progress.dueAtMs = nowMs + confirmEveryMs;
     const isNew = clock.now() - millis(node.meta?.createdAt) < newNodeMs;
+    // A node moves at once if it is new, or near another zone. Merely being far from its own zone must last a while.
     return isNew || isNear(latencies.get(zone)) || nowMs - progress.farSinceMs >= confirmMs ? zone : current;
   }
 

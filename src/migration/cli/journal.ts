@@ -29,7 +29,11 @@ export interface NodeRecord {
   readonly availability: NodeAvailability;
 }
 
-/** `docker`: the group runs in Docker, and is staged in Skep. `skep`: it runs in Skep, and is parked in Docker. */
+/**
+ * A *group* is a set of services that migrate together. `docker`: it runs in Docker, and is at most prepared in Skep.
+ * `skep`: it runs in Skep, and is scaled to zero in Docker. `moving` and `returning`: it is on its way to Skep, or
+ * back.
+ */
 export type GroupState = "docker" | "moving" | "skep" | "returning";
 
 export interface GroupRecord extends Group {
@@ -76,7 +80,7 @@ export class JournalWriter {
     return new JournalWriter(skep, Version);
   }
 
-  /** @throws TakenOver */
+  /** @throws TakenOver if a later command has written the entry `command` */
   async check(): Promise<void> {
     const [entry] = await this.#skep.get<JournalEntry[]>(path, { query: { key: "command" } });
     if (entry?.Version !== this.#version)

@@ -37,6 +37,7 @@ export async function createObjects(
   return ids;
 }
 
+/** Copies either the secrets or the configs, and records Skep's ID for each of Docker's in `ids`. */
 class Payloads {
   readonly #kind: PayloadKind;
   readonly #skep: Client;
@@ -82,6 +83,7 @@ class Payloads {
 
   async #rotate(name: string, spec: object): Promise<Rotation> {
     const path = `/skep/v1/${this.#kind}s/${segment(name)}/rotate`;
+    // A copy never overwrites what the cluster has. The dry run only tells whether the content is the same.
     const query = this.#isCopy ? { dryRun: true } : {};
     const rotation = await this.#skep.post<Rotation>(path, { query, body: { Templating: {}, ...spec } });
     if (!this.#isCopy || !rotation.Changed) return rotation;
@@ -107,12 +109,14 @@ async function createNetworks(
       request &&
       !present.has(name) &&
       (await skep.post<{ Id: string }>("/networks/create", { body: request }).catch(explain("network", name)));
+    // A network without a `request` is predefined, such as `host`, and its name serves as its ID.
     ids.set(id, made ? made.Id : request ? (present.get(name)?.Id ?? name) : name);
   };
   const wanted = networks.find(({ request }) => request?.Ingress)?.request;
   const ingress = listed.find(({ Ingress }) => Ingress);
   const isLike = ({ Name, Options }: Network) =>
     Name === wanted?.Name && Object.entries(wanted.Options ?? {}).every(([key, value]) => Options?.[key] === value);
+  // Docker has a customized ingress network. A swarm can have only one, so Skep's is replaced.
   if (wanted && ingress && !isLike(ingress)) {
     await skep.delete(`/networks/${ingress.Id}`).catch(explain("network", ingress.Name));
     present.delete(ingress.Name);

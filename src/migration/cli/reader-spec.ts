@@ -12,14 +12,17 @@ const readerName = "skep-move-reader";
 /** After a kill, the task ends by itself, and Docker drops its tmpfs. */
 const lifeSeconds = 120;
 
-/** What templated secrets refer to. Docker starts no task while one of its templates fails, so each gets a stand-in. */
+/**
+ * The secret files, config files and labels that templated secrets refer to. Docker starts no task while one of its
+ * templates fails, so the reader gets a dummy under each of these names.
+ */
 export interface Needs {
   readonly secret: readonly string[];
   readonly config: readonly string[];
   readonly label: readonly string[];
 }
 
-/** The services that use a templated secret have all that it refers to. */
+/** A first guess at those names: the secret files and labels of the services that use a templated secret. */
 export function needsOf(secrets: readonly Payload[], services: readonly PlannedService[]): Needs {
   const templated = new Set(secrets.filter(({ Spec }) => Spec.Templating?.Name).map(({ ID }) => ID));
   const users = services
@@ -44,7 +47,7 @@ const missing = [
   ["label", /map has no entry for key "(.+)"$/],
 ] as const;
 
-/** Undefined: the task failed for another reason. */
+/** Adds the name that a task's error reports as missing. Undefined: the task failed for another reason. */
 export function needsIn(error: string, needs: Needs): Needs | undefined {
   for (const [kind, pattern] of missing) {
     const name = pattern.exec(error)?.[1];
@@ -96,6 +99,7 @@ export function readerSpec(
     SecretName: Spec.Name ?? "",
     File: file(targetOf(at)),
   }));
+  // Any content will do for a dummy, so the first secret is mounted again under each needed name.
   const standIns = references
     .slice(0, 1)
     .flatMap((first) => needs.secret.map((name) => ({ ...first, File: file(name) })));

@@ -13,7 +13,7 @@ import { type Writer, writerOfContainer } from "../../worker/volumes/write-confl
 import { type OutsideWriters, type StartBlocker } from "../../worker/volumes/write-gate.ts";
 import { type Intruder, intrudersAmong, isDockerTask, isWriting, reportedConflicts, sharedData } from "./conflicts.ts";
 
-/** A removal that did no harm is reported for this long. Docker's next try renews the report. */
+/** The removal of a container that never ran is reported for this long. Docker's next attempt renews the report. */
 const reportMs = 10 * 60_000;
 /** The removed containers that are remembered, in case their start is reported late. */
 const removedMax = 1_000;
@@ -49,7 +49,7 @@ export class DockerSwarmGuard implements OutsideWriters {
   readonly #removing = new Set<string>();
   /** By service: when a container was last removed. */
   readonly #removedAtMs = new Map<string, number>();
-  /** By service: the sentence about a container that ran. It stays while the service is released. */
+  /** By service: the warning that a Docker container ran beside it. It stays as long as Skep runs the service. */
   readonly #overlaps = new Map<string, string>();
   /** Services whose containers Docker ran first. */
   #stillRunning: readonly string[] = [];
@@ -78,6 +78,8 @@ export class DockerSwarmGuard implements OutsideWriters {
   /** Returns whether the state differs from the last state. */
   setMigration(migration: MigrationState | undefined): boolean {
     if (deepEqual(migration, this.#migration)) return false;
+    // A *released* service runs in Skep and must not run in Docker. Its reports are dropped when it goes back to
+    // Docker, and all reports when the migration ends.
     const wasReleased = this.#migration?.releasedServices ?? [];
     const ended = migration ? wasReleased.filter((name) => !migration.releasedServices.includes(name)) : undefined;
     for (const reports of [this.#overlaps, this.#removedAtMs])
@@ -138,7 +140,10 @@ export class DockerSwarmGuard implements OutsideWriters {
     this.#overlapCounter.add(0);
   }
 
-  /** Handles an event. A known name waits for no list, as Docker starts a container milliseconds after creating it. */
+  /**
+   * Removes a new Docker container of a released service straight from its event. Listing the containers first would be
+   * too slow, because Docker starts one within milliseconds of creating it.
+   */
   #onEvent({ action, containerId, labels }: ContainerEvent): void {
     const name = labels["name"] ?? "";
     const service = taskFromLabels(labels).serviceName;
@@ -157,6 +162,7 @@ export class DockerSwarmGuard implements OutsideWriters {
       : []) {
       const { id, name } = container;
       const hasRun = isWriting(container);
+      // A running container that shares no data with a task here is only reported. All other intruders are removed.
       if (hasRun && data === undefined && !this.#removals.has(id)) stillRunning.add(service);
       else void this.#remove(id, { name, service, data, hasRun });
     }

@@ -15,6 +15,7 @@ const warmUpDefaultMs = 60_000;
 const queryLengthMax = 2_000;
 const memoryBytesMin = 1024 ** 2;
 
+// `grant` is the permission that a deployer needs to set a label. `check` returns an error text, or undefined.
 const max: SkepLabel<number> = defineLabel({
   name: "skep.autoscale.max",
   grant: "none",
@@ -220,7 +221,10 @@ function missingTarget(spec: ServiceSpec): string | undefined {
   return hasTarget ? undefined : `needs the label ${cpu.name}, ${memory.name}, ${requests.name} or ${query.name}`;
 }
 
-/** Finds data that replicas would share. A second replica must not write the data of the first. */
+/**
+ * Refuses to scale a service whose replicas would write the same volume or directory. That is the data which one
+ * replica has to itself (`isOnlyCopy`), but no longer does once there are two.
+ */
 function sharedData(spec: ServiceSpec): string | undefined {
   const onlyCopies = (replicas: number) =>
     localDataOf(withReplicas(withPin(spec), replicas), "", 1).flatMap(({ id, isOnlyCopy }) => (isOnlyCopy ? id : []));

@@ -29,7 +29,7 @@ export interface Sidecar {
   readonly options: readonly SidecarOption[];
 }
 
-/** These belong on the owner, which decides how many tasks run and has the addresses. */
+/** Whether a label is valid only on a sidecar's *owner*, the service that it runs beside and takes its count from. */
 export const isOwnerLabel = (name: string): boolean => /^skep\.(autoscale|canary)(\.|$)/.test(name);
 
 export const sidecarLabel = defineLabel<Sidecar>({
@@ -97,7 +97,10 @@ export function sharingLabelsIn(labels: Readonly<Record<string, string>> = {}): 
   );
 }
 
-/** A deploy creates services in their start order. This label lets the first one choose a node that suits the rest. */
+/**
+ * Lists the needs of a group's other services. A deploy creates services one by one, and with this label the first can
+ * choose a node that suits the rest too.
+ */
 export const expectedMembersLabel = "skep.stack.members";
 
 /** Marks a service with `volumes_from` that a user has scaled apart from its source. */

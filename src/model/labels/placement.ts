@@ -15,6 +15,7 @@ export interface AffinityTerm {
 export const nodeTopology = "node.id";
 /** The most services in an affinity label. */
 const termsMax = 32;
+/** For example `db`, `/other_db` for a service outside the stack, or `db@node.labels.zone`. */
 const termPattern = /^(\/?[a-zA-Z0-9][\w.-]{0,62})(?:@((?:node|engine)\.labels\.[^\s@]{1,253}))?$/;
 
 const terms: LabelValues<readonly AffinityTerm[]> = {
@@ -27,7 +28,7 @@ const terms: LabelValues<readonly AffinityTerm[]> = {
   },
 };
 
-/** The node of a global task is given. */
+/** These labels do not apply to global services, whose tasks have no choice of node. */
 const placed = { default: "none", modes: ["replicated", "replicatedJob"] } as const;
 
 export const affinity = defineLabel({
@@ -114,7 +115,7 @@ export function isRebalancedAutomatically(spec: ServiceSpec, cluster: Cluster | 
 
 export interface DeclaredRule extends AffinityTerm {
   readonly kind: "with" | "away";
-  /** False: it is a wish. */
+  /** False: it is only a preference. */
   readonly isRequired: boolean;
 }
 

@@ -3,7 +3,10 @@
 export const composeProjectLabel = "com.docker.compose.project";
 export const composeServiceLabel = "com.docker.compose.service";
 export const composeOneOffLabel = "com.docker.compose.oneoff";
-/** A container label with the `container_name` of its Compose file, or empty. Those above may come from an image. */
+/**
+ * A container label with the `container_name` of the Compose file, or "". It also marks a container as part of a
+ * Compose project, which the labels above cannot, because an image may have them.
+ */
 export const containerNameLabel = "skep.stack.container-name";
 
 type Labels = Readonly<Record<string, string>>;
@@ -35,6 +38,7 @@ export function metadataIn(labels: Labels | null | undefined): Labels {
 
 /** Adds the container labels that are not part of the task template. */
 export function withReplicaLabels(labels: Labels, slot: number, serviceLabels: Labels): Labels {
+  // Only the replicas of a Compose project get them. A one-off container has its own.
   if (labels[containerNameLabel] === undefined || labels[composeOneOffLabel] !== undefined) return labels;
   const { [metadataLabels.expose]: _, ...metadata } = metadataIn(serviceLabels);
   return {

@@ -74,8 +74,9 @@ export interface ExecHandle {
   /** Resolves when the command runs. The output ends with the exit code, or throws. Works once. */
   start(signal: AbortSignal): Promise<AsyncIterable<ExecOutput>>;
   /**
-   * Offers the input from `offset` on. Resolves with the count of all bytes taken, which stays while nobody reads.
-   * `mayBeEarly`: the bytes before the offset may still be on their way. Owned bytes that are taken whole are freed.
+   * Offers the input from `offset` on, and resolves with the total number of bytes accepted so far. That number does
+   * not grow while the command reads nothing. `mayBeEarly`: the bytes before `offset` may still be on their way. A
+   * buffer that was marked with `own` is freed once all of it is accepted.
    */
   write(offset: number, bytes: Uint8Array, signal: AbortSignal, mayBeEarly?: boolean): Promise<number>;
   endInput(): void;

@@ -44,7 +44,7 @@ export interface OneOffCommand extends Pick<ExecCommand, "argv" | "env" | "user"
   readonly container?: OneOffContainer | undefined;
 }
 
-/** On the job of a run. Its node makes the anonymous volumes read-only that the run does not share with its service. */
+/** Set on a run's job. Its node then mounts read-only the anonymous volumes that the service would not see. */
 export const readOnlyVolumesLabel = "skep.stack.run-read-only";
 
 /** A run is removed when its client has gone, when its command has exited, or only with its service. */
@@ -97,6 +97,7 @@ export function oneOffSpec(
     ...port,
     publishMode: PublishMode.HOST,
   }));
+  // Data that a service is writing is mounted read-only, unless the user or the service allows several writers.
   const shares = command.sharesData || (dataWriters.of(spec) ?? "one") !== "one" || keepsReplicasTogether(spec);
   const mounts: readonly Mount[] = allMountsOf(spec)
     .map((mount) => mountOfFirstSlot(spec, serviceId, asNamedMount(mount)))
@@ -158,6 +159,7 @@ function withCommand(
   container: ContainerSpec,
   { argv, entrypoint, env, user, dir, hasInput, terminal }: OneOffCommand,
 ): ContainerSpec {
+  // Escapes `{{`, so that the user's values are not expanded as Go templates.
   const asText = env.map((entry) => entry.replaceAll("{{", '{{"{{"}}'));
   return {
     ...container,

@@ -1,5 +1,6 @@
-// The timer that starts elections, and the state of an election: the ballot of a candidate, and delayed requests. Such
-// a request says that the leader is gone, but this member has not noticed that. It waits for a probe.
+// The timer that starts elections, and the state of an election: a candidate's ballot, and deferred vote requests. A
+// request is deferred if it claims that the leader's process is gone while this member still follows that leader. This
+// member first *probes* the leader itself, by connecting to it.
 
 import type { Random } from "../../base/index.ts";
 import type { Message } from "../../gen/skep/raft/v1/messages.ts";

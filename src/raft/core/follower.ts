@@ -50,8 +50,8 @@ export class Follower {
   /** The log agrees up to `index`: an append or a snapshot showed it, or the entry is committed. */
   #advanceMatch(index: number): undefined {
     this.#matched = Math.max(this.#matched, index);
-    // Entries that were on disk before are acknowledged already. The next acknowledgement comes after a sync of new
-    // ones.
+    // Entries that were already on disk are not worth an acknowledgement of their own while later ones are being
+    // written, so they count as acknowledged.
     if (!this.#isAckPending) this.#acknowledged = Math.max(this.#acknowledged, Math.min(index, this.#log.persisted));
     this.#isAckPending = true;
   }

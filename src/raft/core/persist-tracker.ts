@@ -1,6 +1,6 @@
-// Follows the write to disk: whether one is under way, for how long, and which commit index is on disk. Every batch
-// contains the commit index. After a change of the membership a batch is written only for that, if there is no other
-// (RC1).
+// Tracks the Raft log's write to disk: whether one is under way, for how long, and which commit index is on disk. The
+// commit index normally rides along with the next batch of entries. After a change of the membership it is written even
+// without entries, so that a restarted member finds the same members (RC1).
 
 import { invariant } from "../../base/index.ts";
 

@@ -59,9 +59,9 @@ async function readSegments(
   const replayed = reader.finish(snapshot);
   if (tornWrite) await cut(segments, tornWrite);
   const current = segments.findLast((segment) => segment.end > fileHeaderBytes) ?? segments[0];
-  // After a kill or a failed sync, the last frame may exist only in the system's cache; by S2 no other can. After a
-  // failed sync the system considers it written, and a new sync would not write it. So the frame is written again at
-  // its place.
+  // After a kill or a failed sync, the last frame may exist only in the page cache. No other frame can, because each is
+  // synced before the next is written (S2). After a failed sync the kernel considers the page clean, and another sync
+  // would skip it. So the frame is written again in place.
   if (current && reader.last) await writeDurably(current.file, reader.last.bytes, reader.last.offset);
   await disk.syncDirectory(directory);
   const nextSequence = reader.nextSequence ?? 1;

@@ -48,14 +48,15 @@ export class Replay {
   }
 
   #startAfter(start: Position): void {
+    // If the log already has the snapshot's last entry, the entries that follow it remain valid.
     if (entryAt(this.#entries, start.index)?.term === start.term) return;
     this.#start = start;
     this.#entries = [];
   }
 
   #append(entry: Entry): void {
-    // The beginning of the log was dropped. The rest may start with entries that were replaced from an earlier index
-    // on.
+    // The oldest segments were deleted, and a later leader overwrote the log from before the first remaining entry. So
+    // all entries read so far are void.
     if (!this.#start && entry.index < (this.#entries[0]?.index ?? 0)) this.#entries = [];
     const first = this.#entries[0]?.index ?? (this.#start ? this.#start.index + 1 : entry.index);
     const at = entry.index - first;
@@ -83,7 +84,10 @@ export class Replay {
     return { ...this.#hardState, commit: Math.max(this.#hardState.commit, index) };
   }
 
-  /** If the beginning was dropped, the log starts after its first remaining entry. Only that entry's term is needed. */
+  /**
+   * Returns the entries, and the position before the first of them (`base`), whose term must be known. If old segments
+   * were deleted and the snapshot does not supply that position, the first remaining entry serves as the base.
+   */
   #knownFromBase(snapshot: Position): { base: Position; entries: readonly Entry[] } {
     const first = this.#entries[0];
     if (this.#start) return { base: this.#start, entries: this.#entries };

@@ -65,7 +65,8 @@ export class Snapshotter {
 
   /** Begins a snapshot of the current state, if one is due and none is under way. */
   maybeSnapshot(): void {
-    // A large state waits for as much log. Otherwise the cost of snapshots would grow with the square of the state.
+    // The log must grow by at least the size of the last snapshot. Otherwise the total cost of snapshots would grow
+    // with the square of the state.
     const snapshotLogBytes = Math.max(this.#options.snapshotLogBytes, this.#snapshotBytes);
     const snapshotEntries = this.#options.snapshots()?.entries || this.#options.snapshotEntries;
     const core = this.#core;

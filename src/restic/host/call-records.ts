@@ -33,7 +33,10 @@ export class CallRecords {
     this.#place = place;
   }
 
-  /** restic derives its key for half a second before it takes a lock. Returns a function to call at its end. */
+  /**
+   * Records a process, and returns a function to call at its end. The write is not awaited, because restic spends half
+   * a second deriving its key before it takes a lock.
+   */
   add(repository: string, pid: number): (hasSucceeded: boolean) => void {
     const { disk, path } = this.#place;
     const written = this.#bootId.then(async (bootId) => {

@@ -33,7 +33,10 @@ export interface Invocation {
   readonly source?: AsyncIterable<Uint8Array>;
 }
 
-/** For `--stdin-from-command`. It fails unless the daemon confirms that the bytes were complete. */
+/**
+ * The command for `--stdin-from-command`. It signals on descriptor 5 that restic is ready, copies the data from
+ * descriptor 3, and fails unless the daemon then writes "complete" to descriptor 5.
+ */
 export const sourceCommand = ["sh", "-c", "echo >&5 && cat <&3 && read -r word <&5 && [ $word = complete ]"];
 
 const memoryDirectory = "/dev/shm";
@@ -209,6 +212,7 @@ class Run {
   #complained(line: string, maySkipFiles: boolean): void {
     if (line.trim() === "") return;
     const complaint = parseComplaint(line);
+    // The first and the last lines are kept, and those in the middle are dropped.
     if (this.#lines.push(complaint.text.slice(0, lineLengthMax)) > linesKept) this.#lines.splice(linesKept / 2, 1);
     // Without this, restic would save a snapshot that lacks the file.
     this.#abortFor(complaint.skipsFile && !maySkipFiles ? "failing" : this.#watchdog.complained(complaint));
@@ -230,7 +234,7 @@ class Run {
   }
 }
 
-/** The kernel counts processor time in hundredths of a second. */
+/** Reads the process's I/O and CPU time, as signs of life. The kernel counts that time in hundredths of a second. */
 async function workOf(pid: number | undefined): Promise<Work | undefined> {
   const read = (name: string): Promise<string> => readFile(`/proc/${pid}/${name}`, "latin1").catch(() => "");
   const [io, stat] = await Promise.all([read("io"), read("stat")]);

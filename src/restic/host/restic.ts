@@ -135,9 +135,9 @@ export class HostRestic implements Restic {
   }
 
   /**
-   * Saves the directory by its name, because `.` would lose its owner and its mode. `--force` reads every file: a
-   * staging copy has new inodes, and sizes and times alone would miss writes. With a parent, the caller knows of no
-   * such write.
+   * Saves the directory by its name, because `.` would lose its owner and its mode. `--force` reads every file: the
+   * directory is a fresh copy with new inodes, and sizes and times alone would miss writes. A caller passes a `parent`
+   * snapshot only if it knows that there were no such writes.
    */
   async saveDirectory(
     repository: Repository,
@@ -159,7 +159,10 @@ export class HostRestic implements Restic {
     }
   }
 
-  /** Each snapshot of Btrfs has a device number of its own, with which restic would save every directory again. */
+  /**
+   * Uploads a file system snapshot. Each Btrfs snapshot has its own device number, so without the feature flag restic
+   * would store every directory again.
+   */
   async savePoint(
     repository: Repository,
     path: string,
@@ -171,12 +174,16 @@ export class HostRestic implements Restic {
     return this.#save({ repository, ...reading, wrapper: [...features, ...wrapper], signal: call.signal }, call);
   }
 
+  /** Saves a *draft*: a snapshot that does not count as a backup until `publishDraft` gives it a backup's tags. */
   saveDraft(repository: Repository, path: string, pass: DraftPass, call: ResticCall): Promise<SavedDraft> {
     const reading = readingInPlace(path, pass, flagsOf(pass, [draftTag]));
     return this.#save({ repository, ...reading, maySkipFiles: pass.isLive, signal: call.signal }, call);
   }
 
-  /** restic writes a new snapshot, and then deletes the draft. A target may refuse that, and then the list decides. */
+  /**
+   * Retags a draft, and returns the backup's ID. restic does that by writing a new snapshot and deleting the draft. A
+   * target may refuse the deletion, so the list of snapshots decides whether it worked.
+   */
   async publishDraft(
     repository: Repository,
     draftId: string,
@@ -220,7 +227,8 @@ export class HostRestic implements Restic {
   }
 
   /**
-   * Restores a directory. A node wrote the snapshot, so only a real directory leaves the place where restic puts it.
+   * Restores a directory, and returns the snapshot's attachment. A snapshot is untrusted, so it is restored beside
+   * `path`, and is moved there only if it is a real directory, and not a symlink for example.
    */
   async restoreDirectory(
     repository: Repository,
@@ -404,10 +412,14 @@ export class HostRestic implements Restic {
     }
   }
 
-  /** Removes only the locks that restic finds stale, or that a reboot has left. A user's own restic may be pruning. */
+  /**
+   * Runs `work`, and retries while the repository is locked. It removes only the locks that restic finds stale, or that
+   * a reboot has left, because a user's own restic may be pruning.
+   */
   async #unlocked<T>(invocation: Invocation, work: (invocation: Invocation) => Promise<T>): Promise<T> {
     const { repository, signal } = invocation;
-    // A worker has the credentials only now. If the lock stays, `work` reports that.
+    // A worker gets the target's credentials only with a job, so it cannot remove dead locks any earlier. If a lock
+    // stays, `work` reports that.
     await this.removeDeadLocks(repository, signal).catch(() => undefined);
     const onStart = (pid: number) => this.#records?.add(repository.name, pid);
     const endMs = systemClock.monotonic() + this.#options.lockMs;
@@ -422,7 +434,9 @@ export class HostRestic implements Restic {
     }
   }
 
-  /** Runs restic, and once more in the next place if its cache had to give way. */
+  /**
+   * Returns restic's output. If its cache was deleted for lack of space, it runs again with the next cache location.
+   */
   async #text(invocation: Invocation): Promise<string> {
     for (let count = 0; ; count++) {
       try {

@@ -6,7 +6,9 @@ import type { FramedConnection, FramedConnectionEvents } from "./framed.ts";
 export interface Codec<T> {
   encode(message: T): { finish(): Uint8Array };
   decode(bytes: Uint8Array): T;
-  /** The bytes of a message that has nothing else, and the number of their field. They are sent without a copy. */
+  /**
+   * For a message that consists of a single field of bytes: its number and the bytes, which are sent without a copy.
+   */
   bulkOf?(message: T): { readonly field: number; readonly bytes: Uint8Array } | undefined;
 }
 

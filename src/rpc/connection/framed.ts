@@ -31,7 +31,7 @@ export interface FramedConnectionOptions {
 }
 
 export interface FramedConnectionEvents {
-  /** A long message is an owned buffer. */
+  /** A long message has a buffer of its own (see `own`), which the receiver may `free` when it is done. */
   message(bytes: Uint8Array): void;
   /** The other side has accepted the connection. */
   opened?(): void;
@@ -85,7 +85,10 @@ export class FramedConnection {
     return this.#send(frames.message, message, done);
   }
 
-  /** Sends one message of a few first bytes and a large rest. Unlike `write`, it frees an owned rest, and makes no copy. */
+  /**
+   * Sends `tag` and `rest` as one message, without copying `rest`. If `rest` was marked with `own`, it is freed
+   * afterwards.
+   */
   writeTagged(tag: readonly number[], rest: Uint8Array): boolean {
     if (this.#phase !== "open") return true;
     const { socket } = this.#options;
@@ -151,6 +154,7 @@ export class FramedConnection {
     noteStreamed(chunk);
     const bytes = this.#headerStart ? Buffer.concat([this.#headerStart, chunk]) : chunk;
     this.#headerStart = undefined;
+    // Whether a handler got a view into the chunk. If none did, its memory is freed without waiting for the GC.
     let isViewed = false;
     let at = this.#fillPartial(bytes, 0);
     while (this.#isReading && at < bytes.length) {
@@ -188,7 +192,10 @@ export class FramedConnection {
     return at + copied;
   }
 
-  /** Tells the sender of long messages that they arrive. On a slow link its own ping waits behind megabytes. */
+  /**
+   * Sends an unasked pong while a long message arrives. On a slow link the sender's ping is stuck behind that message,
+   * and it would otherwise take the connection for dead.
+   */
   #reassure(): void {
     if (this.#lastReceivedMs - this.#lastReassuredMs < this.#options.pingMs) return;
     this.#lastReassuredMs = this.#lastReceivedMs;

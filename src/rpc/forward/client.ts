@@ -187,8 +187,8 @@ class Channel {
   }
 }
 
-async function send(stream: Stream, request: ForwardRequest, abortController: AbortSignal): Promise<void> {
-  for (const message of requestMessages(request)) await write(stream, message, abortController);
+async function send(stream: Stream, request: ForwardRequest, signal: AbortSignal): Promise<void> {
+  for (const message of requestMessages(request)) await write(stream, message, signal);
   stream.end();
 }
 

@@ -63,7 +63,7 @@ export class RequestMultiplexer {
   /** Whether a message was sent and nothing has come back since. */
   #isAwaitingResponse = false;
   #isFull = false;
-  #abortController: SwarmError | undefined;
+  #endReason: SwarmError | undefined;
 
   constructor({ addr, credentials }: RequestMultiplexerOptions, { clock }: { readonly clock: Clock }) {
     this.#addr = addr;
@@ -85,12 +85,12 @@ export class RequestMultiplexer {
 
   /** Whether the connection can take no more requests. */
   get isClosed(): boolean {
-    return this.#abortController !== undefined;
+    return this.#endReason !== undefined;
   }
 
   /** Whether the request may use the connection: it is short, and not too many are open. */
   accepts(request: ForwardRequest): boolean {
-    if (this.#abortController !== undefined || this.#pending.size >= pendingRequestsMax) return false;
+    if (this.#endReason !== undefined || this.#pending.size >= pendingRequestsMax) return false;
     return !request.needsOwnStream && requestBytes(request) <= shortRequestBytesMax;
   }
 
@@ -140,7 +140,7 @@ export class RequestMultiplexer {
   }
 
   #send(message: NumberedRequest, bytes: number): void {
-    if (this.#abortController) return;
+    if (this.#endReason) return;
     this.#queue.push({ message, bytes });
     // A single request is sent at once. While others are under way, new ones share a message, because a message costs
     // both ends more than its content.
@@ -161,7 +161,7 @@ export class RequestMultiplexer {
   #flush(): void {
     clearTimeout(this.#batchTimer);
     this.#batchTimer = undefined;
-    while (!this.#abortController && !this.#isFull && this.#queue.length > 0) {
+    while (!this.#endReason && !this.#isFull && this.#queue.length > 0) {
       let bytesTotal = 0;
       let count = 0;
       for (const { bytes } of this.#queue) {
@@ -198,7 +198,7 @@ export class RequestMultiplexer {
 
   /** open → over: all callers learn that no response came. */
   #end(error: SwarmError): void {
-    this.#abortController ??= error;
+    this.#endReason ??= error;
     this.#openTimer.cancel();
     this.#queue = [];
     clearTimeout(this.#batchTimer);

@@ -40,6 +40,8 @@ async function receive({ peer, incoming, signal }: StreamCall<ForwardedRequest>,
   const nodeId = peer.node?.nodeId ?? "";
   const messages = incoming[Symbol.asyncIterator]();
   const first = (await messages.next()).value as ForwardedRequest;
+  // Only the head is parsed, with an empty body. The declared length is counted against the limits of the node and the
+  // task before the rest is read.
   const head = requestFrom(first, [new Uint8Array(0)]);
   const { [taskHeader]: taskId = "", [lengthHeader]: length = "" } = head.headers;
   if (!/^[\w-]{1,64}$/.test(taskId) || !/^\d{1,9}$/.test(length))

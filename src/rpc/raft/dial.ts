@@ -82,6 +82,7 @@ export class RaftDial {
         ended(error);
       },
     });
+    // An empty batch names sender and receiver, which the other side needs before it accepts the connection.
     this.write([], () => {});
   }
 

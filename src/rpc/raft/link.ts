@@ -25,7 +25,9 @@ const backoffMaxMs = 500;
  * ended for a reason.
  */
 const stableMs = 1_000;
-/** A usual probe ends before a manager on another continent can answer. So some probes wait longer. */
+/**
+ * A *probe* is a plain TCP connect. Its usual timeout is too short for another continent, so every fourth is longer.
+ */
 const patientProbe = { every: 4, ms: 1_000 };
 /**
  * The responses of a manager of this swarm to a member that was removed or replaced, or whose certificate has expired.
@@ -205,6 +207,7 @@ export class RaftLink {
     this.#lastDialTimedOut = dial.timedOut;
     if (dial.timedOut) this.#timeouts += 1;
     const reason = error === undefined ? "ended by the peer" : error.message;
+    // That is how a peer says that this member's Raft ID was removed for good.
     if (error?.kind === "AlreadyExists") this.#modules.removed();
     if (error && refusalKinds.includes(error.kind)) this.#modules.refused(reason);
     const { uptimeMs } = dial;

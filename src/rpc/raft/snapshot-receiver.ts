@@ -30,6 +30,7 @@ interface Transfer {
   readonly sink: PieceSink;
   /** Never rejects. */
   readonly outcome: Promise<"taken" | Error>;
+  /** The connection that feeds the transfer or, while it has none, the timer that gives up on the sender. */
   readonly served: { readonly by: SnapshotConnection } | { readonly until: Timer };
 }
 

@@ -1,5 +1,5 @@
-// Carries the orders and reports of one exec on a framed connection. HTTP/2's window would slow a long link, and the
-// exec has a window of its own.
+// Carries one exec on a plain TLS connection: the leader's *orders*, such as input, and the node's *reports*, such as
+// output. HTTP/2's flow control would slow a long link, and an exec has its own.
 
 import { type Clock, type Log, narrow } from "../../base/index.ts";
 import { ExecOrder, ExecReport } from "../../gen/skep/v1/exec.ts";
@@ -17,6 +17,8 @@ const pongMs = 10_000;
 /** More than the leader's commands and forwarded connections together. */
 const connectionsPerNodeMax = 500;
 
+// Bulk data avoids copies. `narrow` lets the payload's reader free the whole received buffer, and `bulkOf` names the
+// protobuf field number under which the payload is sent as it is.
 const orderCodec: Codec<ExecOrder> = {
   encode: (message) => ExecOrder.encode(message),
   decode(bytes) {

@@ -92,7 +92,10 @@ export class Affinity {
     return begun.length === 0 || begun.some((each) => each.has(domainOf(node)));
   }
 
-  /** The node with a service's data counts as a task, or another task could take the place of a restarting database. */
+  /**
+   * Counts the avoided service's tasks in the node's domain. Where it has none, a node with its data (its *home*)
+   * counts as one, so that nothing takes the place of a database while it restarts.
+   */
   #countAvoided({ serviceId, topology }: Rule, node: Node): number {
     if (serviceId === this.rules.serviceId) return this.#countOwn(topology, node);
     const { all, homes, domainOf } = this.#census.tally(serviceId, topology);

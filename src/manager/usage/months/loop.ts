@@ -27,7 +27,7 @@ const settleMs = 3 * 60_000;
 const firstStoreMs = 15 * 60_000;
 const checkEveryMs = 60_000;
 const countAgeMaxMs = 60_000;
-/** A new swarm has begun its history within this time. */
+/** A new swarm takes its first sample within this time, so that much at its start is not a gap. */
 const foundingMs = 60_000;
 /** A forwarded request ends after 25 s. */
 const readWaitMs = 20_000;
@@ -56,7 +56,9 @@ export class MonthlyTotals extends LeaderLoop<MonthModules> {
   /** The quarter of a day in which this leader last stored the totals. */
   #storedQuarter: number | undefined;
   #recent: { readonly counts: Promise<readonly DayCount[]>; endedMs: number } | undefined;
-  /** By stack: when its erasure last changed. A count that began before that must not bring the stack back. */
+  /**
+   * By stack: when a request to erase its data last changed. An older count must not store that stack's totals again.
+   */
   readonly #erasedMs = new Map<string, number>();
 
   override onChanges(changes: readonly RowChange[]): void {
@@ -74,6 +76,8 @@ export class MonthlyTotals extends LeaderLoop<MonthModules> {
     const { today, firstDay, open } = this.#days();
     const Month = { this: monthOf(today), last: monthOf(today - new Date(today * dayMs).getUTCDate()) }[asked] ?? asked;
     const isOpen = open.some((day) => monthOf(day) === Month);
+    // Reads share one count. Its `endedMs` is Infinity while it runs, so that no second one starts, and -Infinity after
+    // a failure, so that the next read tries again.
     if (isOpen && clock.monotonic() - (this.#recent?.endedMs ?? -Infinity) > countAgeMaxMs) {
       const recent = { counts: this.#count(true, signal), endedMs: Infinity };
       void recent.counts
@@ -105,7 +109,10 @@ export class MonthlyTotals extends LeaderLoop<MonthModules> {
     return checkEveryMs;
   }
 
-  /** `open`: the days that the samples still reach, and that have no final totals. Today has none, whatever a clock once said. */
+  /**
+   * Days are numbered from 1970. The `open` days still have to be counted: their samples are still kept, and their
+   * totals are not final. Today is always open, even if a clock that ran ahead once marked it as final.
+   */
   #days() {
     const { store, time } = this.modules;
     const foundedMs = millis(store.cluster?.meta?.createdAt);
@@ -157,7 +164,10 @@ export class MonthlyTotals extends LeaderLoop<MonthModules> {
     return seconds;
   }
 
-  /** The swarm's row of a month comes last, so that no day is final before all its totals are stored. */
+  /**
+   * Writes the totals. The row with the stack name "" marks days as final, so it is sorted last: no day is final before
+   * all its totals are stored.
+   */
   async #store(signal: AbortSignal): Promise<void> {
     const { store, writer, clock } = this.modules;
     const beganMs = clock.monotonic();

@@ -124,6 +124,7 @@ export class Copies {
     const all = this.#modules.managers();
     const answers = await Promise.all(all.map((each) => this.#ask(each, { ...nothing, wantsNames: true }, readWaitMs)));
     return {
+      // A manager with no series takes part only if it reports no storage problem: its copy is then just new.
       managers: all.filter((_, at) => answers[at]?.names.length || answers[at]?.isIncomplete === false),
       names: [...new Set(answers.flatMap((answer) => answer?.names ?? []))],
     };
@@ -159,8 +160,11 @@ export class Copies {
       const answer = await this.#ask(peer, { ...nothing, tick, series, digests: seen }, untilMs - clock.monotonic());
       if (!answer?.digests.length) return undefined;
       const blocks = file.merge(answer.blocks, tick);
+      // With this manager's own ID, `#ask` writes the blocks to the local copy.
       if (blocks.length > 0) await this.#ask({ ...peer, id: nodeId }, { ...nothing, tick, series, blocks }, withinMs);
       if (answer.blocks.length < blocksPerMessage) return answer.digests;
+      // A digest is the hash of a block, and the peer sends the blocks whose digests differ from `seen`. The message
+      // was full, so the received blocks are marked as seen, and the next request gets the following ones.
       for (const { index } of answer.blocks) if (index < seen.length) seen[index] = answer.digests[index] ?? 0;
     }
     this.#whole.delete(nodeId);

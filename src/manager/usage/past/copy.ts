@@ -53,7 +53,9 @@ export class UsageCopy implements LocalUsageCopy {
   readonly #startedMs: number;
   /** The monotonic time of each file's last sample, least recent first. */
   #files: Map<string, number> | undefined;
-  /** By the name of each series that has just been erased: the series that replaces it. */
+  /**
+   * By the name of each series that has just been erased: the anonymous series that takes its late samples, as zeros.
+   */
   readonly #erased = new Map<string, { readonly blankName: string; readonly untilMs: number }>();
   #queue: Promise<unknown> = Promise.resolve();
   #openRequests = 0;
@@ -84,6 +86,10 @@ export class UsageCopy implements LocalUsageCopy {
     return file ?? new Slots(name, kind, slots);
   }
 
+  /**
+   * Handles a request of the leader. It stores new `samples` and the `blocks` that other copies had of `series`. Given
+   * the leader's `digests` (one hash for each block of `series`), it returns the blocks that differ.
+   */
   async answer({ tick, samples, series, blocks, digests, wantsNames }: CopyRequest): Promise<CopyAnswer> {
     if (this.#openRequests >= openRequestsMax) return { digests: [], blocks: [], names: [], isIncomplete: true };
     this.#openRequests += 1;
@@ -109,6 +115,10 @@ export class UsageCopy implements LocalUsageCopy {
     return answer;
   }
 
+  /**
+   * Deletes the usage of these services. Each file is replaced by an anonymous one with the same timestamps and figures
+   * of 0, because samples that simply vanished would be reported as gaps. False: it failed.
+   */
   async erase(services: readonly string[], key: string): Promise<boolean> {
     const isDone = await this.#inTurn(async (files) => {
       for (const [at, service] of services.entries()) {
@@ -130,6 +140,7 @@ export class UsageCopy implements LocalUsageCopy {
     return isDone ?? false;
   }
 
+  /** `isBorrowed`: a temporary copy of Skep's takes up space that will come back, so nothing is deleted for it. */
   async diskMeasured({ freeBytes, totalBytes }: DiskSpace, isBorrowed: boolean, beforeDeletion: () => Promise<void>) {
     const neededBytes = Math.min(freeBytesMin, totalBytes * freeShareMin);
     if (freeBytes > 2 * neededBytes + this.#deletedBytes) this.#deletedBytes = 0;
@@ -149,7 +160,7 @@ export class UsageCopy implements LocalUsageCopy {
     await this.#queue;
   }
 
-  /** Undefined: the operation failed. */
+  /** Runs the operation after all earlier ones. Undefined: it failed. */
   #inTurn<T>(operation: (files: Map<string, number>) => Promise<T>): Promise<T | undefined> {
     const result = this.#queue
       .then(async () => (this.#isClosed ? undefined : operation((this.#files ??= await this.#list()))))

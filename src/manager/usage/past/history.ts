@@ -28,7 +28,12 @@ const lagMaxMs = 80_000;
 const settleMs = 30_000;
 /** The oldest slot is overwritten while it is read, and `--since 30d` takes a moment to arrive. */
 const edgeMs = 5 * 60_000;
+/** The most node series that are read to confirm that a period has samples. */
 const witnessesMax = 20;
+/**
+ * The *pulse* is a series that gets a sample whenever a leader records. Its values are the numbers of other samples
+ * recorded at that moment, so it reveals both outages and lost samples.
+ */
 const pulse = seriesName("node", pulseKey);
 
 export type PastUsageModules = CopiesModules & Pick<RecorderModules, "measure">;
@@ -65,8 +70,9 @@ export class PastUsageReader {
     const sinceMs = Math.max(range.sinceMs, nowMs - keptMs + edgeMs);
     const periods = this.#periodsOf({ sinceMs, untilMs: Math.min(range.untilMs, nowMs - settleMs), stepMs: 60_000 });
     const beats = await this.#read("node", pulseKey, range, periods);
+    // For each period, the seconds in which a leader was recording.
     const led = beats.MeasuredSeconds;
-    // A history below format 11 has no pulse, so its nodes stand in.
+    // Data from before format level 11 has no pulse. There, a sample of any node shows that a leader was recording.
     const nodes = led.includes(0) ? (await this.copies.names()).filter((name) => kindOf(name) === "node") : [];
     const witnessed = await this.#secondsOf(nodes.slice(0, witnessesMax), periods, false);
     const damaged = await this.#damagedPeriods(beats, type, keys);
@@ -83,7 +89,11 @@ export class PastUsageReader {
     return gaps;
   }
 
-  /** A period is whole if the objects' own series have all of it, or if all series have what the pulse has counted. */
+  /**
+   * Returns the indexes of the periods that have lost samples. Every recorded period starts as a suspect (`open`). It
+   * is cleared if the series of `keys` cover all of it, or if all series together have as many samples as the pulse
+   * counted.
+   */
   async #damagedPeriods(beats: PastUsage, type: Kind, keys?: readonly string[]): Promise<ReadonlySet<number>> {
     const figure = pulseFigureOf(type);
     const { MeasuredSeconds: led, [figure]: counts } = beats;
@@ -96,6 +106,7 @@ export class PastUsageReader {
       open = open.filter((at) => (seconds[at] ?? 0) + usagePeriodMs / 2000 < countAt(at) * (led[at] ?? 0));
     };
     if (keys) await prove(own, false, () => Math.max(own.length, keys.length));
+    // The local copy is tried first. The other managers are asked only if suspects remain.
     for (const isLocal of [true, false]) await prove(all, isLocal, (at) => counts[at] ?? 0);
     return new Set(open);
   }

@@ -100,6 +100,8 @@ export class Slots {
     const bit = tick % ticksPerSlot;
     const bits = this.ticksAt(at, number) > 0 ? this.#word(at, 1) : 0;
     const isRepeat = (bits & (1 << bit)) !== 0;
+    // A repeated tick near the slot's newest one is a duplicate from another leader, and is dropped. One that lies
+    // further back means that the clock was set back, so the slot starts over.
     if (isRepeat && bits >>> bit < 2 << overlapTicks) return;
     const first = at * this.#width;
     if (isRepeat || bits === 0) this.#words.fill(0, first, first + this.#width);
@@ -163,6 +165,7 @@ export class Slots {
       let isChanged = false;
       for (let from = 0, at = index * blockSlots; from < blockSlots && index < blocks; from++, at++) {
         const ticks = other.#currentTicks(from, at, nowTick);
+        // Positive if the other slot is better: it has more ticks, or as many and the higher checksum.
         const lead = ticks - this.#currentTicks(at, at, nowTick) || other.#word(from, last) - this.#word(at, last);
         if (ticks === 0 || lead <= 0) continue;
         this.#words.set(other.#words.subarray(from * this.#width, (from + 1) * this.#width), at * this.#width);
@@ -207,6 +210,7 @@ function mixed(hash: number, word: number): number {
   return (product ^ (product >>> 15)) >>> 0;
 }
 
+/** Counts the bits that are set. */
 function bitsOf(word: number): number {
   const pairs = word - ((word >>> 1) & 0x55555555);
   const nibbles = (pairs & 0x33333333) + ((pairs >>> 2) & 0x33333333);

@@ -56,6 +56,7 @@ export const finish = verb({
         io,
       );
       const entries = await skep.get<JournalEntry[]>(`${migrationPath}/journal`);
+      // With the copies made, an earlier run has passed the checks and the question, so this run just resumes it.
       const isCopied = entries.some(({ Key }) => Key === copiedKey);
       if (!isCopied) await refuseLosses(migration, journal, hosts, flags.force ?? false);
       const question =
@@ -64,7 +65,7 @@ export const finish = verb({
       if (!isCopied && !flags.yes && !(await confirm(question, io))) throw new CliError("Nothing was changed.");
       const writer = await JournalWriter.takeOver(skep, "finish");
       if (!isCopied) {
-        // The answer may have taken long.
+        // The user may have taken long to confirm, so the checks run again.
         const current = await skep.get<MigrationStatus>(migrationPath);
         refuseUnmigrated(current, await readJournal(skep));
         await refuseLosses(current, journal, hosts, flags.force ?? false);
@@ -166,6 +167,7 @@ async function dissolve(hosts: readonly NodeHost[], skep: Client, say: (line: st
     await mapAtMost(some, hostsAtOnce, async ({ engine, name }) => {
       if ((await swarmInfo(engine)).LocalNodeState !== "inactive")
         await engine.post("/swarm/leave", { query: { force: true } });
+      // A container starts only if the network that it was created with exists, so placeholders take those names.
       await createStandIns(engine);
       say(`${name} has left the Docker swarm.`);
     });

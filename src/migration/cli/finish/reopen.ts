@@ -39,12 +39,16 @@ export const reopen = verb({
     }
     const journal = await readJournal(skep);
     const hosts = journal ? await reachNodes(journal.swarm, first, invocation.flags, invocation.io) : [];
+    // `finish` left placeholder networks under the names of Docker's overlay networks, which need those names back.
     await mapAtMost(hosts, writesAtOnce, ({ engine }) => removeStandIns(engine));
     invocation.io.stdout.write(instructions(await copyDirectoryOf(first.engine)));
   },
 });
 
-/** Matches services by name. A service that was removed and created again has only its name left. */
+/**
+ * Builds the request that marks Skep's services as migrated again. It matches them by name, because one that was
+ * removed and created again has a new ID. An `Exclusive` service must never run in both swarms.
+ */
 function adoption({ Services }: MigrationStatus, present: readonly Service[]): MigrationSwitch {
   const ids = new Map(present.map(({ ID, Spec }) => [Spec.Name, ID]));
   return {

@@ -9,6 +9,7 @@ export function planGroups(
   networks: readonly PlannedNetwork[],
   containers: readonly PlainContainer[],
 ): readonly Group[] {
+  // The ingress network and the predefined ones, which have no `request`, do not tie services together.
   const shared = networks.filter(({ request }) => request && !request.Ingress);
   const sharedIds = new Set(shared.map(({ id }) => id));
   const sets = new DisjointSets();
@@ -24,6 +25,7 @@ export function planGroups(
   const found = [...new Set([...servicesIn.keys(), ...containersIn.keys()])].map((root) => {
     const members = (servicesIn.get(root) ?? []).toSorted(byName);
     const used = networksIn.get(root) ?? [];
+    // Such a network cannot exist in both swarms on one host, so the whole group must stop in Docker first.
     const stopsFirst = used.some(
       ({ fixedSubnets, request }) => fixedSubnets.length > 0 || request?.Driver !== "overlay",
     );
@@ -34,6 +36,7 @@ export function planGroups(
       stopsFirst,
       containers: containersIn.get(root) ?? [],
     };
+    // A `single` service must stop in Docker before it starts in Skep. Groups without downtime are sorted first.
     const isInterrupted = stopsFirst || members.some(({ single, job }) => single && !job);
     return { group, isInterrupted, name: members[0]?.name ?? group.name };
   });
@@ -55,7 +58,10 @@ function dataKeys(service: PlannedService): readonly string[] {
     });
 }
 
-/** Only writers count, because monitoring tools read `/` on every node. */
+/**
+ * Joins services that write the same directory, or one inside the other's. Only writers count, because monitoring tools
+ * read `/` on every node.
+ */
 function joinNestedDirectories(services: readonly PlannedService[], sets: DisjointSets): void {
   const isWritten = (mount: Mount) => isBind(mount) && !mount.ReadOnly && !isDockerSocket(mount);
   const directories = services.flatMap((service) =>

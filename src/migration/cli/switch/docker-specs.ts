@@ -28,7 +28,7 @@ export function pinnedSpec(spec: ServiceSpec, nodeId: string): ServiceSpec {
   };
 }
 
-/** The first slots of the service. The caller lets only one node take the newest slot. */
+/** Scales the service up to the next slot. The caller pauses all nodes but the one that must get that slot. */
 export function scaledSpec(spec: ServiceSpec, replicas: number): ServiceSpec {
   return { ...marked(spec, "placing"), Mode: { Replicated: { Replicas: replicas } } };
 }
@@ -40,7 +40,7 @@ export function isUnplaced({ Labels }: ServiceSpec): boolean {
 
 /** The spec that Docker gets back. */
 export function tidySpec(spec: ServiceSpec, current: ServiceSpec): ServiceSpec {
-  // Docker's updater reads the placement of a service whose constraints have changed, so a pinned service keeps one.
+  // Docker's updater reads `Placement` when the constraints change, so removing the pin must leave an empty one.
   const isNeeded = !spec.TaskTemplate.Placement && current.TaskTemplate.Placement;
   return isNeeded ? { ...spec, TaskTemplate: { ...spec.TaskTemplate, Placement: {} } } : spec;
 }

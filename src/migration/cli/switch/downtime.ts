@@ -1,4 +1,5 @@
-// Measures how long each exclusive service of a group runs on neither side. Pure.
+// Measures the downtime of the services that must never run in both swarms (*exclusive* ones) while their group
+// migrates to Skep or back: from the step that stops one until the other swarm runs as many tasks. Pure.
 import { type GroupView, partsOf, runningIn, type ServiceView, type Step } from "./steps.ts";
 
 export class Downtime {
@@ -13,6 +14,7 @@ export class Downtime {
     this.#stoppedAtMs = new Map(stopped);
   }
 
+  /** Takes the current state of both swarms, and the step that is about to be carried out. */
   see(view: GroupView, step: Step, nowMs: number): void {
     for (const service of partsOf(view).exclusive) {
       const { name, running } = service.record;
@@ -36,6 +38,10 @@ export class Downtime {
     return `; ${this.#downMs.size} services were down, ${longest[0]} the longest: ${seconds}`;
   }
 
+  /**
+   * Whether the step takes the service down. `park` scales it to zero in Docker, which is no outage if Skep already
+   * runs it. On the way back, a `switch` to `Held` stops it in Skep.
+   */
   #stops(step: Step, service: ServiceView): boolean {
     if (this.#direction === "forward")
       return step.kind === "park" && step.services.includes(service) && service.skep?.Held !== false;

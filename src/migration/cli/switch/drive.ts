@@ -109,7 +109,7 @@ export class Driver {
     return retryDuringOutage(() => this.#migration.journal.putGroup({ ...group, state }), this.#migration.io);
   }
 
-  /** Returns why the group did not arrive. */
+  /** Carries out steps until the group has arrived, and then returns undefined. Otherwise it returns why it gave up. */
   async #follow(
     group: GroupRecord,
     direction: Direction,
@@ -138,6 +138,8 @@ export class Driver {
         downtime.see(view, step, nowMs);
         if (step.kind === "end") return undefined;
         if (step.kind === "fail") return step.why;
+        // An action is repeated until it shows an effect. A wait with `endsAfterMs` is simply over after that time. Any
+        // other wait lasts until the swarms reach the awaited state, and fails at its limit.
         if (step.kind !== "wait") {
           if (nowMs - sinceMs > Math.max(timeoutMs, outageMinMs)) return `the step "${step.kind}" has no effect`;
           this.#warnOfRevived(group, step, direction);
@@ -177,6 +179,7 @@ export class Driver {
   /** Adds the newest error of the first service that is late. */
   async #explain(step: Wait, direction: Direction, limitMs: number): Promise<string> {
     const [late] = step.services;
+    // A wait for a stop concerns the swarm that the group leaves. All other waits concern the one that it goes to.
     const isInSkep = (direction === "forward") !== step.key.startsWith("stop");
     const client = isInSkep ? this.#migration.skep : this.#migration.hosts.first.engine;
     const query = { filters: filtersParam({ service: [late?.record.name ?? ""] }) };
@@ -205,7 +208,7 @@ export class Driver {
   }
 }
 
-/** Whether somebody other than `move back` has replaced a parked spec. */
+/** Whether somebody has redeployed the service in Docker after the migration had scaled it to zero (*parked* it). */
 function isRevived({ docker, record }: ServiceView): boolean {
   if (docker?.PreviousSpec === undefined || !isParked(docker.PreviousSpec)) return false;
   return !isParked(docker.Spec) && !isReturning(docker.Spec) && differences(record.spec, docker.Spec).length > 0;

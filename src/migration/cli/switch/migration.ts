@@ -85,6 +85,7 @@ export class Migration {
     return (await this.#dockerNodes()).some(({ ID, Spec }) => known.has(ID) && Spec.Availability === "active");
   }
 
+  /** Gives Docker's nodes back the availability that the user had set. */
   async restoreNodes(): Promise<void> {
     if (!this.#swarm.hasChangedNodes) return;
     await this.#withdrawUnplaced();
@@ -92,7 +93,10 @@ export class Migration {
     await this.#record({ ...this.#swarm, hasChangedNodes: false });
   }
 
-  /** Withdraws slots that still wait for their node. They would start on any active node, with an empty volume. */
+  /**
+   * A rollback adds replicas one at a time, with only the node that has the replica's data active. This removes a
+   * replica that is still pending, because it would start on any active node, with an empty volume.
+   */
   async #withdrawUnplaced(): Promise<void> {
     const { engine } = this.hosts.first;
     const query = { filters: filtersParam({ label: [returningLabel] }) };

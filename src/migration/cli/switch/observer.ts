@@ -65,10 +65,12 @@ export class Observer {
       journal.check(),
     ]);
     const nodeIds = new Set(swarm.nodes.map(({ dockerId }) => dockerId));
+    // The tasks that run or may still start. An unassigned task of a *parked* service (scaled to zero) never will.
     const open = docker.tasks.filter(({ Status, NodeID, ServiceID = "" }) => {
       const spec = docker.services.get(ServiceID)?.Spec;
       return !endedStates.includes(Status.State) && (NodeID ? nodeIds.has(NodeID) : spec && !isParked(spec));
     });
+    // These services are down until their tasks have ended in Docker, so it pays to notice that early.
     const exclusive = new Set(
       groups.flatMap(({ services, stopsFirst }) =>
         services.flatMap(({ id, single }) => (stopsFirst || single ? id : [])),
@@ -94,7 +96,10 @@ export class Observer {
     return { hasActiveNode, services };
   }
 
-  /** Asks the engines which tasks ended, because Docker reports that 2 s late. A silent engine has stopped nothing. */
+  /**
+   * Asks the engines which stopping tasks have exited, because Docker's managers report that 2 s late. If an engine
+   * does not respond, its tasks count as running.
+   */
   async #exited(tasks: readonly Task[]): Promise<ReadonlySet<Task>> {
     const stopping = tasks.filter((task) => task.Status.State === "running" && !isWanted(task) && containerOf(task));
     const lists = await mapAtMost(
