@@ -93,7 +93,9 @@ async function run(seed: number): Promise<number> {
     const host = pick([w.home(), w.home(), w.standby(), pick(cluster.hosts)].filter(Boolean));
     const end = pick(Object.values(faults))(w, host, pick(cluster.hosts.filter((each) => each !== host)));
     const lastsMs = pick([3_000, 15_000, 28_000, 40_000, 60_000]) * (0.8 + 0.4 * random.next());
-    cluster.clock.after(lastsMs, end);
+    // Without a leader, or under one that has a fault, any node may be given up.
+    cluster.disturb();
+    cluster.clock.after(lastsMs, () => [cluster.disturb(), end()]);
     endMs = Math.max(endMs, cluster.clock.monotonic() + lastsMs);
     await cluster.advance(pick([500, 5_000, 20_000, 45_000]) * (0.5 + random.next()));
   }
@@ -107,11 +109,14 @@ test("under random faults, the data never has two writers, and has one in the en
 }, async () => {
   let promotions = 0;
   const { all } = drawSeeds(3);
+  const failures: string[] = [];
   for (const seed of all)
-    promotions += await run(seed).catch((cause: unknown) => {
-      throw new Error(`seed ${seed}: ${(cause as Error).message}`, { cause });
-    });
+    await run(seed).then(
+      (count) => (promotions += count),
+      (error: Error) => failures.push(`seed ${seed}: ${error.message}`),
+    );
   console.log(`${all.length} seeds, ${promotions} promotions`);
+  expect(failures).toEqual([]);
   expect(promotions).toBeGreaterThan(0);
 });
 
