@@ -123,6 +123,7 @@ export class Api {
     path: string,
     caller: Caller,
   ): Promise<string | ((request: ApiRequest) => Promise<ApiResponse>)> | undefined {
+    // For example, `/v1.47/containers/shop-db-1/stop`. The version and the action are optional.
     const [, version = "", kind, name = "", action = ""] =
       /^(\/v[\d.]+)?\/(containers|exec)\/(\w[\w.-]{0,254})(?:\/(\w+))?$/.exec(path) ?? [];
     if (kind === "exec" && name.startsWith(remoteExecPrefix))
@@ -130,12 +131,14 @@ export class Api {
     const isCollectionRoute = /^(json|create|prune)$/.test(name);
     if (kind !== "containers" || isCollectionRoute || !this.#seesNames(caller)) return undefined;
     const changesState = method === "POST" && heldActions.includes(action);
+    // A credential that is limited to some stacks finds names only in the part of the swarm that it may read.
     const { modules } = limitedSwarmOf(caller, this.#shared)?.shared ?? this.#shared;
     return findNamedContainer(name, modules, changesState).then((found) => {
       if (found === undefined) return path;
       if (found === "ambiguous")
         return async () =>
           errorResponse(409, `several services have the container name ${name}: use 'skep compose exec'`);
+      // Services have this `container_name`, but their deployers are not entitled to it.
       if (found === "foreign")
         return async () =>
           errorResponse(
@@ -153,10 +156,12 @@ export class Api {
       const state = view && { view, clock, relay, ask: this.#remote.ask.bind(this.#remote) };
       const handler = state && stateHandler(action, found, state);
       if (handler) return handler;
+      // The service has no container, so the engine gets the name unchanged.
       if (containerId === "") return path;
       // The container is on another node, or the exec comes from a client that is not on this node's own socket.
       const needsSwarm = !isLocal || (method === "POST" && action === "exec" && caller.kind !== "local");
       if (task && needsSwarm) return (request) => this.#remote.container(request, name, action, task.id);
+      // A stop or a start of a local container must also tell this node whether to keep the container stopped.
       return changesState && relay && node.setHold ? relay : resolved;
     });
   }
@@ -172,12 +177,13 @@ export class Api {
     }
   }
 
-  /** Stops or starts a container of this node, if the caller may. */
+  /** Stops or starts a task's container on this node, if the caller may. The node does not restart a stopped one. */
   async #relay(request: ApiRequest, containerId: string, action: string): Promise<ApiResponse> {
     const { method, path, query } = request;
     const destination = this.destination(method, path);
     const refused = destination ? this.admit(destination, request) : pageNotFound();
     if (refused) return refused;
+    // `sent` replaces the action at the end of the path.
     const toEngine = async (sent: string): Promise<ApiResponse> => {
       const { status, text } = await fetchText(this.#modules.engine, {
         method,
@@ -305,6 +311,7 @@ export class Api {
     const { route, id = "" } = this.#router.find(request.method, rest) ?? {};
     if (route === undefined) return undefined;
     const rights = this.#authorize(route, request.caller);
+    // An admin gets more from some routes, such as the join tokens, so its request is audited as another action.
     const declared = route.forAdmins && seesHost(rights) ? { ...route, ...route.forAdmins } : route;
     return {
       route: declared,
@@ -364,8 +371,10 @@ function answerEngineRead(call: Call, route: EngineRoute): HandlerResult | Promi
 }
 
 async function answerHere(call: Call, route: LocalRoute): Promise<HandlerResult> {
+  // Apart from plain reads, a deployer may call only the routes that have a rule to confine it to its stacks.
   requireRule(route, call.rights);
   const handle = (): HandlerResult | Promise<HandlerResult> => underLimit(route, call, route.handle);
+  // A route that delegates leaves the change, and so its log line, to the engine or the leader.
   const answer = await (route.delegates ? handle() : withChangeLog(route, call, undefined, handle));
   // The engine knows no roles, so only an admin's request may reach it.
   return "passToEngine" in answer && !seesHost(call.rights) ? readEngine(limited(call), route, answer.query) : answer;

@@ -31,10 +31,11 @@ export function withProjectDefaults(view: View, asked: ServiceSpec, stored?: Ser
   const { name = "", labels: given = {} } = asked.annotations ?? {};
   const { [defaultsLabel]: choice, ...labels } = given;
   const stack = stackOf(asked);
-  // A spec from Skep's CLI has labels of this kind, and so has one that a client has read, edited and sent back.
+  // A spec from Skep's CLI has `skep.stack.` labels, and so has one that a client has read, edited and sent back.
+  // One that comes straight from `docker stack deploy` has only Docker's image label.
   const isFromFile = stackImageLabel in labels && !Object.keys(labels).some((key) => key.startsWith("skep.stack."));
   if (stack === undefined || !isFromFile) return asked;
-  // No label stands for Swarm's defaults.
+  // The user has chosen Swarm's defaults. A stored spec says that by having no such label, so it is dropped.
   if (choice === "swarm") return { ...asked, annotations: { name, labels } };
   if (choice !== undefined) return asked;
   const hadDefaults = stored
@@ -58,6 +59,7 @@ function asProjectService(asked: ServiceSpec, stack: string, stored: ServiceSpec
       ...task.container.labels,
     },
   });
+  // Swarm takes `{{` for the start of a template, but for Docker Compose it is plain text.
   const converted = escapeBraces(applyComposeDefaults(json, json, []), () => true);
   const spec = decodeService(Reader.of(parseJson(toJson(converted)), "ServiceSpec"));
   // The JSON lacks some of the request, such as its registry login, so only the parts with defaults come from there.

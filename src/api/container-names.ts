@@ -58,7 +58,7 @@ const listTimeoutMs = 10_000;
 
 /**
  * Takes a name, or the ID of a replica's current container. A container that really has the name wins.
- * "foreign": only services that may not have the name claim it.
+ * "foreign": services have the name, but none is entitled to it (see `entitled`). Undefined: the engine decides.
  */
 export async function findNamedContainer(
   name: string,
@@ -71,6 +71,7 @@ export async function findNamedContainer(
   const view = (node.control() ?? node.localControl())?.view;
   const describe = (task: Task | undefined): NamedContainer | undefined =>
     task && { containerId: task.status?.container?.containerId ?? "", isLocal: task.nodeId === state.nodeId, task };
+  // Only a manager has a `view` of the swarm's state. A worker can only search the containers of its own engine.
   if (/^[0-9a-f]{12,}$/.test(name)) {
     if (!view) return changesState ? localWithId(await listTasks(modules), name) : undefined;
     const found = describe(taskWithId(view, name));
@@ -87,6 +88,7 @@ export async function findNamedContainer(
       }))
     : localClaims(local);
   if (local.length + claimants.length === 0) return undefined;
+  // A standalone container has this very name.
   if ((await list({ name: [name] }, modules)).some(({ Names }) => Names?.includes(`/${name}`))) return undefined;
   if (claims.length === 0) return "foreign";
   return claims.length > 1 ? "ambiguous" : claims[0];
@@ -104,6 +106,7 @@ function composeServices(view: View): readonly ComposeService[] {
 
 const isUp = (task: Task): boolean => stateOf(task) === TaskState.RUNNING || stateOf(task) === TaskState.STARTING;
 
+/** Finds a replica's current task by its container's ID, or by its hostname, which looks like a short ID. */
 function taskWithId(view: View, prefix: string): Task | undefined {
   const matches = (task: Task | undefined) =>
     task?.status?.container?.containerId.startsWith(prefix) || task?.identity?.hostname === prefix;
@@ -121,6 +124,7 @@ function localWithId(containers: readonly Listed[], prefix: string): NamedContai
   return found && { containerId: found.Id, isLocal: true };
 }
 
+/** The slots that a name may stand for: 1, which gets a `container_name`, and the number in `shop-web-3`. */
 const slotsIn = (name: string): readonly number[] => [1, Number(/\d+$/.exec(name)?.[0] ?? 1)];
 
 function servicesNamed(view: View, name: string): readonly ComposeService[] {
@@ -155,6 +159,7 @@ function namesReplica(view: View, { id, labels, replicas }: ComposeService, name
   );
 }
 
+/** The replica's current container: preferably one that runs and is not told to stop, and otherwise the newest. */
 function bestTask(view: View, { id, labels }: ComposeService, name: string): Task | undefined {
   const rank = (task: Task) => (isUp(task) ? 1 + Number(isWanted(task)) : 0);
   return [...view.table("task").by("service", id)]
@@ -174,6 +179,7 @@ function localClaims(containers: readonly Listed[]): readonly NamedContainer[] {
 
 /** Adds the engine's names of the tasks that a `name` filter selects. Of a pattern, only ^ and $ are understood. */
 export async function engineNameFilter(values: readonly string[], modules: Modules): Promise<readonly string[]> {
+  // Each name is matched as `/name$`, so a leading `^`, `^/` or `^/?` becomes `/`, and a final `$` needs no change.
   const texts = values.map((value) => value.replace(/^\^\/?\??/, "/"));
   const containers = await listTasks(modules);
   const replaced = replacedContainers(containers, viewOf(modules));
@@ -249,7 +255,10 @@ export function withComposeNames(text: string, replaced: ReadonlySet<string> = n
     });
 }
 
-/** A task that adopts a container puts its own ID into the name, but cannot change the labels. */
+/**
+ * `shop_web.1.TASK_ID` → `shop_web.1.` A task may *adopt* the container of its slot's previous task. It then puts its
+ * own ID into the container's name, but cannot change the labels.
+ */
 const slotIn = (taskName: string): string => taskName.replace(/\.[a-z0-9]{25}$/, ".");
 
 /** The labels that still name the task that created an adopted container. */
@@ -266,6 +275,7 @@ function staleLabelsOf(engineName: string | undefined, labels: Labels) {
 
 function composeNameOf(labels: Labels): string | undefined {
   const name = containerNameOf(labels, Number(labels?.[taskNameLabel]?.split(".").at(-2)) || 1);
+  // The label is on the containers of a deployer that is limited to some stacks, and holds the stack's name.
   const stack = labels?.[confinedLabel];
   return stack === undefined || startsWithStack(name ?? "", stack) ? name : undefined;
 }

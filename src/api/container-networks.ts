@@ -11,6 +11,7 @@ import { withoutIdSuffix } from "./swarm-ids.ts";
 const withContainers = /^\/(containers(\/[^/]+)?\/json|system\/df)$/;
 /** A container that has never started may have the id as the key of its endpoint. */
 const engineIds = /"(?:NetworkID|NetworkMode)":"([0-9a-f]{64})"|"([0-9a-f]{64})":\{/g;
+/** Matches the key of an endpoint whose network has the swarm's id appended to its name: `"backend.ID":{`. */
 const nameWithId = /\.[0-9a-z]{25}":\{/;
 
 /** Whether the engine's response describes containers. `path` has no version. */

@@ -36,9 +36,11 @@ export class Recreations {
     if (!isCompose || state.local !== "active" || label("com.docker.swarm.node.id") !== state.nodeId) return undefined;
     const service = label("com.docker.swarm.service.name");
     const stack = label(stackLabel);
+    // `shop_web.1.TASK_ID` → `shop_web.1.`
     const slot = label(taskNameLabel).replace(/[^.]+$/, "");
     const ofSlot = async () =>
       (await listTasks(this.#modules)).filter(({ Labels }) => Labels?.[taskNameLabel]?.startsWith(slot));
+    // The tool has not removed the original container.
     if ((await ofSlot()).some(({ Labels }) => Labels?.[taskNameLabel] === label(taskNameLabel)))
       throw new SwarmError(
         "AlreadyExists",

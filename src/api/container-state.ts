@@ -47,6 +47,7 @@ export function stateHandler(action: string, { task, serviceId = "", isById }: N
   return forService ?? (task && replicaHandler(action, task, modules));
 }
 
+/** Only the replicas of a Compose project keep their containers, and jobs do not. A wanted task is not told to stop. */
 function canHold(view: View, task: Task): boolean {
   const hasProcess = stateOf(task) === TaskState.RUNNING || stateOf(task) === TaskState.STARTING;
   return hasProcess && isWanted(task) && keepsContainers(taskSpecOf(view, task));
@@ -133,6 +134,7 @@ function hasFinished(spec: ServiceSpec, tasks: readonly Task[]): boolean {
 function startOutcome(tasks: readonly Task[]): ApiResponse | undefined {
   const rejected = tasks.find((task) => stateOf(task) === TaskState.REJECTED);
   if (rejected) return errorResponse(500, rejected.status?.err ?? "");
+  // The states after RUNNING are those of ended tasks. A container with a pid may still await its health check.
   const hasStarted = tasks.some((task) => stateOf(task) >= TaskState.RUNNING || task.status?.container?.pid);
   return hasStarted ? done(204) : undefined;
 }

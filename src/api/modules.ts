@@ -233,7 +233,7 @@ export interface SwarmNode {
   join(options: JoinOptions): Promise<void>;
   /** Whether this node is a member without a session. `join` then tells it a manager's new address. */
   isStranded?(): boolean;
-  /** The volumes and directories whose home this node is. */
+  /** The volumes and directories whose current data is on this node. */
   onlyCopies?(): readonly string[];
   /** Leaves the swarm and deletes its data. The API has already refused what needs force. */
   leave(force: boolean): Promise<void>;
@@ -267,14 +267,17 @@ export interface LeaderParts {
       name: string,
     ): { readonly nodeId: string; readonly ageMs?: number | undefined; readonly takesOver: boolean } | undefined;
   };
+  /** Records which node has each directory of a checkout that only one node has, so that backups can save it. */
   readonly provisionalHomes: { update(): Promise<void> };
   readonly archives: VolumeArchives;
   readonly recovery: BackupRestores;
   readonly keptBackups: KeptBackups;
+  /** Erases the data of a stack. */
   readonly eraser: {
     plan(stack: string, signal: AbortSignal): Promise<ErasurePlan>;
     start(requestId: string, stack: string, signal: AbortSignal): Promise<void>;
   };
+  /** Lets a restored swarm tell the original, through its backup target, that it was replaced, and back up there. */
   readonly claimCheck: {
     replaceOriginal(source: BackupTarget): Promise<void>;
     resumeBackups(source: BackupTarget): Promise<void>;
@@ -287,7 +290,7 @@ export interface LeaderParts {
   readonly usage: UsageSource;
   /** Undefined: this manager has no disk for it. */
   readonly pastUsage: PastUsageSource | undefined;
-  /** The same. */
+  /** Undefined: this manager has no disk for it. */
   readonly monthlyUsage:
     | {
         read(query: {
@@ -299,6 +302,7 @@ export interface LeaderParts {
     | undefined;
 }
 
+/** The old series of snapshots of volumes that were removed, replaced or restored. They never expire. */
 interface KeptBackups {
   list(volume: string | undefined, signal: AbortSignal): AsyncIterable<ArchiveEvent<readonly KeptGeneration[]>>;
   forget(volume: string, generations: readonly number[], signal: AbortSignal): ReturnType<KeptBackups["list"]>;
@@ -385,6 +389,7 @@ export interface RestoreOptions {
   readonly dataPathAddr: string;
   /** `SWMKEY-1-…` in a checked form, for the backup of a locked swarm. Undefined: the user gave none. Secret. */
   readonly unlockKey: string | undefined;
+  /** A rehearsal: the copy runs no schedule, calls no webhook, orders no certificate and makes no backup. */
   readonly isDrill?: true;
   /** The latest snapshot of a volume in the backup target. */
   readonly lastSnapshot?: (volume: string) => Promise<BackupSnapshot | undefined>;

@@ -19,8 +19,12 @@ const sentMax = 1_000;
 interface Listing {
   /** The version of the store. */
   readonly version: number;
-  /** The names of the services that came since. A later `service update` keeps the deploy's label. */
+  /**
+   * The names of the services that were sent or inspected since. A further request for one of them is no part of the
+   * deploy, although a later `service update` keeps the deploy's label.
+   */
   readonly sent: Set<string>;
+  /** The stack's secrets were listed too, so the command removes the stack. */
   isRemoval?: true;
 }
 
@@ -37,7 +41,7 @@ export function noteListing({ control }: LeaderCall, labels: readonly string[] =
   for (const oldest of versions.keys()) if (versions.size <= stacksMax || !versions.delete(oldest)) break;
 }
 
-/** The same for the list of secrets. */
+/** `labels`: the filters of a request for the list of secrets. */
 export function noteSecretListing({ control }: LeaderCall, labels: readonly string[] = []): void {
   const listing = listings.get(control.signal)?.get(stackAmong(labels) ?? "");
   if (listing) listing.isRemoval = true;
@@ -62,6 +66,7 @@ export function noteInspection({ control, request }: LeaderCall, spec: ServiceSp
 interface Deploy {
   /** The version of the store at which the deploy began. */
   readonly deploySince?: number;
+  /** "plan": the deploy of Skep's CLI. "file": that of Docker's CLI. */
   readonly source?: "plan" | "file";
 }
 

@@ -124,6 +124,7 @@ async function nextLeader(
   const check = (): LeaderTarget | undefined => {
     const reached = currentLeader(node);
     if (reached === undefined && !isStarting(node)) refuseNonManager(node, failure);
+    // The leader of the last failed attempt is asked again only after a backoff. Any other one is asked at once.
     const isSilent =
       reached && failure && isSameLeader(reached, failure.reached) && clock.monotonic() < failure.retryAtMs;
     return isSilent ? undefined : reached;
@@ -236,6 +237,7 @@ export function leaderPart<Name extends keyof LeaderParts>({ shared }: Pick<Call
   if (parts === undefined)
     throw new StaleLeaderError(unavailable(`this request must be handled by the swarm leader${leaderAdvice(node)}`));
   const part = parts[name];
+  // The part exists, but is withheld from a credential that is limited to some stacks.
   if (part === undefined && shared.isLimited && name in parts) throw needsAllStacks();
   if (part === undefined)
     throw unavailable("this request must be handled by the swarm leader, but none is elected: try again");

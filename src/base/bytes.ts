@@ -26,7 +26,7 @@ export function asBuffer(bytes: Uint8Array): Buffer {
 /** A frame begins with its kind, three zeros, and its length. */
 const headerBytes = 8;
 
-/** Frees an owned payload. */
+/** Puts the header before the payload. An *owned* payload, whose memory nothing else uses, is freed at once. */
 export function frameOf(kind: number, payload: Uint8Array): Uint8Array {
   const header = Buffer.alloc(headerBytes);
   header[0] = kind;
@@ -46,6 +46,7 @@ export async function* readFrames(
   let target: Uint8Array = header;
   let filled = 0;
   for await (const chunk of chunks) {
+    // Fills `target`, which is the header and the payload in turn. An empty payload is full without a further byte.
     for (let at = 0; at < chunk.length || filled === target.length;) {
       const part = chunk.subarray(at, at + target.length - filled);
       target.set(part, filled);

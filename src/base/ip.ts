@@ -20,8 +20,11 @@ export function parseIpv4(text: string): number | undefined {
 export function parseIpv6(text: string): bigint | undefined {
   const tail = text.slice(text.lastIndexOf(":") + 1);
   const ipv4 = parseIpv4(tail);
+  // A dotted tail is parsed as two groups of zeros, and its value is added at the end.
   const hex = ipv4 === undefined ? text : `${text.slice(0, -tail.length)}0:0`;
+  // Refuses a group of five digits, and a single colon at either end.
   if (!/^[\da-f:]{2,39}$/i.test(hex) || /\w{5}|^:\w|\w:$/.test(hex)) return undefined;
+  // `::` must stand for at least one group.
   if (!ipaddr.IPv6.isValid(hex) || (hex.includes("::") && hex.split(/\w+/).length > 8)) return undefined;
   return ipaddr.IPv6.parse(hex).parts.reduce((value, part) => (value << 16n) + BigInt(part), 0n) + BigInt(ipv4 ?? 0);
 }

@@ -36,7 +36,10 @@ export class Upload {
     return this.#head;
   }
 
-  /** Adds a piece at this offset. A repeated request adds nothing. The reader may free owned bytes. */
+  /**
+   * Adds a piece at this offset, and resolves with the number of bytes taken so far. If the reader is too slow, the
+   * piece is not taken, and the client sends it again. A repeated request adds nothing. The reader may free the bytes.
+   */
   async write({ offset, bytes, mayBeEarly }: UploadPiece, signal: AbortSignal): Promise<number> {
     const clock = this.#clock;
     if (offset > this.#length && !mayBeEarly) throw this.#offsetError(offset);
@@ -45,6 +48,7 @@ export class Upload {
       const change = await orAborted(atMost(clock, endMs - clock.monotonic(), this.#changed.promise), signal);
       if (change !== "moved") break;
     }
+    // Skips the bytes that an earlier request has already brought.
     const fresh = bytes.subarray(this.#length - offset);
     if (mustWait() || this.#isEnded || fresh.length === 0) return this.#length;
     this.#piece = narrow(bytes, fresh);

@@ -26,7 +26,10 @@ interface Endpoint {
   readonly isCredential?: boolean;
 }
 
-/** Whether a command falls back to the saved host, and what takes precedence: Skep, or also a Docker swarm. */
+/**
+ * The *saved host* is the server on which this user has created a swarm over SSH. This type says whether a command
+ * falls back to it, and what takes precedence: Skep, or also a Docker swarm.
+ */
 type SavedHostUse = "never" | "unless Skep" | "unless any swarm";
 
 /**

@@ -77,6 +77,7 @@ export function containerWithAddresses(
   });
 }
 
+/** Puts Skep's name server first, so that the container resolves the names in its overlay networks. */
 function withDns(body: JsonObject, [address]: readonly ReservedAddress[]): JsonObject {
   const host = objectAt(body, "HostConfig");
   const fields = new Reader(host, "HostConfig");
@@ -88,6 +89,7 @@ function withDns(body: JsonObject, [address]: readonly ReservedAddress[]): JsonO
   const [first] = fields.texts("Dns");
   // A copy of an inspected container has Skep's server already, and keeps its label.
   const isKept = first === dns?.nameservers[0];
+  // The label says where the other name servers come from: the user's `--dns`, or the host.
   const label = { [dnsSourceLabel]: first === undefined ? "host" : "user" };
   return withFields(body, {
     Labels: isKept ? undefined : withFields(objectAt(body, "Labels"), label),

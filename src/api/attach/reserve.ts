@@ -26,10 +26,12 @@ export async function reserveAddress(
 ): Promise<ReservedAddress | undefined> {
   const { node } = call.shared.modules;
   if (node.state().local === "inactive" || input.length > nameLengthMax) return undefined;
+  // An overlay network appears in the engine as a bridge with a label. Any other network there is the engine's own.
   const local = await engineNetwork(call, input);
   const network = "found" in local ? overlayIdOf(local.found) : await idOfName(call, input);
   if (network === undefined) return undefined;
   const known = swarmNetwork(call, network);
+  // Each node creates such a network by itself, with a driver such as macvlan.
   if (known?.nodeLocal) {
     const why = `a node has a ${known.driver} network only while it runs a task of that network`;
     throw new SwarmError("PermissionDenied", `Could not attach to network ${known.name}: ${why}`);
@@ -37,6 +39,7 @@ export async function reserveAddress(
   if (known?.spec && !known.spec.attachable) throw notAttachable(known.name);
   const attacher = node.attacher();
   if (!attacher) {
+    // Neither the swarm nor the engine is known to have the network, so the engine's own error is the best one.
     if (!known?.spec && "refusal" in local) return undefined;
     const why = "this node needs a Docker Engine and a session with a manager";
     throw new SwarmError("Unavailable", `Could not attach to network ${input}: ${why}`);

@@ -40,8 +40,10 @@ const endpointMacSince = "1.44";
 
 async function create(call: Call): Promise<HandlerResult> {
   const requested = parseBodyOrEmpty(call);
+  // A tool such as Watchtower that copies a Compose container gets the service's new container instead.
   const recreated = await call.shared.recreations.create(call.request, requested);
   if (recreated) return recreated;
+  // `--volumes-from` must not pass on the secrets and configs of a task.
   const body = await withoutInheritedPayloads(call, requested);
   const addresses = new Map<string, ReservedAddress>();
   try {
@@ -55,6 +57,7 @@ async function create(call: Call): Promise<HandlerResult> {
         : await relayToEngine(call, "POST", "/containers/create", printJson(body));
     }
     const { apiVersion } = await call.shared.engineProbe.known();
+    // For an older client, a newer engine reads the container's `MacAddress`, and not that of each endpoint.
     const hasOneMac = hasEndpointMac(apiVersion) && !hasEndpointMac(call.version);
     return await send(call, "/containers/create", containerWithAddresses(body, addresses, hasOneMac));
   } finally {
@@ -77,7 +80,10 @@ async function restart(call: Call): Promise<HandlerResult> {
   return passToEngine;
 }
 
-/** If the preparation fails, the engine's response says what is wrong. */
+/**
+ * Reconnects a stopped container whose overlay networks have new bridges on this node. True: it is in an overlay
+ * network and publishes ports. If the preparation fails, the engine's response says what is wrong.
+ */
 function prepareStart({ shared, id }: Call): Promise<boolean | undefined> {
   const { clock, node } = shared.modules;
   return within(clock, prepareMs, async (signal) => node.attacher?.()?.prepareStart(id, signal)).catch(() => false);
@@ -86,6 +92,7 @@ function prepareStart({ shared, id }: Call): Promise<boolean | undefined> {
 async function connect(call: Call): Promise<HandlerResult> {
   const body = parseBodyOrEmpty(call);
   const name = containerIn(body);
+  // A tool such as Watchtower reconnects the container that `create` gave it, which is in its networks already.
   if (call.shared.recreations.isRecent(name)) return done();
   const container = await engineContainer(call, name);
   if (!container && (await hasComposeName(call, name))) throw joinRefusal(name, true);
@@ -180,6 +187,7 @@ async function send(call: Call, path: string, body: JsonObject, container?: stri
   const text = await collect(answer.body);
   if (answer.status >= 300) {
     await aliases.refresh().catch(() => undefined);
+    // The engine's error names its bridges, but the user knows them by the names of the swarm's networks.
     return { ...answer, body: textBody(text.replace(/[\w.-]+/g, (word) => aliases.nameOf(word))) };
   }
   const id = container ?? (JSON.parse(text) as { readonly Id: string }).Id;

@@ -54,6 +54,7 @@ export class Outbox {
   async add(record: AuditRecord): Promise<void> {
     const { node, clock } = this.#modules;
     if (!keepsTrail(node)) return;
+    // Any client can cause these records, so they get less of the buffer, and no response waits for them.
     const isCheap = record.ring === "refusal" || record.ring === "failure";
     if (this.#waiting.length >= (isCheap ? auditWaitingMax / 2 : auditWaitingMax)) {
       this.#lost += record.count || 1;
@@ -99,6 +100,7 @@ export class Outbox {
   #takeEntries(): readonly Waiting[] {
     const entries = this.#waiting.splice(0, batchRecordsMax);
     if (this.#lost === 0) return entries;
+    // One more record tells how many were dropped while the buffer was full.
     const gap = AuditRecord.fromPartial({
       ring: "change",
       timeMs: Math.floor(this.#modules.clock.now()),

@@ -62,6 +62,7 @@ export class Recorder {
   failed(asked: Asked, destination: Destination, { status, headers }: ApiResponse): void {
     const outcome = outcomeOf(status, headers["Skep-Error"]);
     const { action } = destination.route;
+    // `actions` has a text for each action that is logged. Of those, only `reveal`, a read of keys, changes nothing.
     const isChange = actions[action] !== undefined && action !== "reveal";
     if (outcome.result !== "refused" && !isChange) return;
     const ring = outcome.result === "refused" ? "refusal" : "failure";
@@ -70,13 +71,13 @@ export class Recorder {
 
   /** Runs a handler, and records its success unless the leader does. */
   around(call: Call, route: Route, handle: () => Promise<HandlerResult>): Promise<HandlerResult> {
-    const isLeaders = route.where === "leader" && !isReadOnly(call.request);
-    return actions[route.action] === undefined || isLeaders ? handle() : this.#around(call, route, handle);
+    const isRecordedByLeader = route.where === "leader" && !isReadOnly(call.request);
+    return actions[route.action] === undefined || isRecordedByLeader ? handle() : this.#around(call, route, handle);
   }
 
   async #around({ request, rights, id, query }: Call, route: Route, handle: () => Promise<HandlerResult>) {
-    const isEngines = route.where === "here" && route.delegates;
-    const usualRing = isEngines ? "engine" : "change";
+    const isDelegated = route.where === "here" && route.delegates;
+    const usualRing = isDelegated ? "engine" : "change";
     const ring = route.object === "join tokens" ? "tokens" : usualRing;
     const record = (result: Outcome["result"]) =>
       this.#record({ ring, rights, ...describe(request, { route, id }), result });
@@ -89,12 +90,13 @@ export class Recorder {
     return answer;
   }
 
-  /** `status` is undefined if the engine's response is not seen. */
+  /** Records a request that was passed to the engine. `status` is undefined if the engine's response is not seen. */
   passed(asked: Asked, destination: Destination, status: number | undefined): void {
     const { rest } = splitVersion(asked.path);
     const isRead = asked.method === "GET" || asked.method === "HEAD" || asked.method === "OPTIONS";
     if (isRead ? !revealing.test(rest) : continuing.test(rest)) return;
     const outcome: Outcome = status === undefined ? { result: "unknown" } : outcomeOf(status);
+    // An exec is kept with the swarm's changes, so that routine requests to the engine cannot evict it.
     const done = destination.route.action === "exec" ? "change" : "engine";
     const ring = { ok: done, unknown: done, failed: "failure", refused: "refusal" } as const;
     void this.#record({ ring: ring[outcome.result], ...describe(asked, destination), ...outcome });

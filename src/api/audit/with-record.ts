@@ -22,17 +22,21 @@ export async function withRecord(
   handle: () => HandlerResult | Promise<HandlerResult>,
 ): Promise<HandlerResult> {
   const { action, object } = route;
+  // Actions without a log text, such as reads and plans, are not recorded.
   if (actions[action] === undefined) return handle();
   const { caller } = request;
   const recordFor = (subject: Subject) =>
     recordOf({ ring: "change", caller, rights, action, object, result: "ok", ...subject }, shared);
   let isRecorded = false;
+  // Wraps the handler's write, inside its transaction. For a create, `write` returns the new object's id.
   const around = (tx: Transaction, write: () => string): string => {
     const before = objectState(tx, object, id);
     const isCreate = object === "service" && action === "create" && query.get("replaces") !== "";
     const replaced = isCreate ? [objectState(tx, object, query.get("replaces"))?.name ?? ""] : [];
     const old = action === "update" ? tx.table("service").get(before?.id ?? "") : undefined;
+    // A deploy's requests carry the token of its stack's lock, and are refused once it has lost that lock.
     const result = underLock(tx, query.get("lock"), write);
+    // If the new spec puts data at risk, as a new image may, its tasks wait until a restore point has saved the data.
     if (object === "service" && specActions.has(action)) awaitPoint(tx, old?.id ?? result, old, query.get("lock"));
     const after = action === "remove" ? undefined : objectState(tx, object, before?.id ?? result);
     const changes = before && after ? changesBetween(before, after) : listed("replaces", replaced);
@@ -47,6 +51,7 @@ export async function withRecord(
   };
   const answer = await control.hooks.during(request.id, { author: userOf(caller), around, onWrite }, handle);
   if (isRecorded || "passToEngine" in answer || answer.status >= 400) return answer;
+  // The handler wrote no transaction, so the records follow its lines for the change log, one for each object.
   const all = (answer.logFields ?? [{}]).map((fields) => subjectIn(fields, id));
   const records = all.slice(0, all.length > recordsPerRequestMax ? recordsPerRequestMax - 1 : undefined).map(recordFor);
   const rest = all.length - records.length;

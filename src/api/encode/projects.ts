@@ -11,6 +11,8 @@ export function encodeProject(project: Project, builds: ReadonlyMap<string, Imag
     Builds: [...builds].map(([Service, build]) => ({ Service, ...encodeBuild(build) })),
     Images: buildsByTag(project).map(({ build, replaces, declinedBy }) => ({
       ...encodeBuild(build),
+      // `replaces` lists the images that ran when the build was chosen. `declinedBy` lists the services whose image a
+      // user has changed since.
       Replaces: declinedBy.length > 0 ? [] : replaces,
     })),
     Sent: sent,

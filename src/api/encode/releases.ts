@@ -29,11 +29,12 @@ import {
 } from "../../manager/control/index.ts";
 import { managesStack, type ReleaseResult } from "../../model/index.ts";
 
-/** `showsErrors`: an error may quote a spec. */
+/** Without `showsErrors`, errors and restore points are left out, because an error may quote a spec. */
 export function encodeStackHistory(stack: Stack, showsErrors: boolean): StackHistory {
   const current = currentRelease(stack);
   const target = stack.rollbackTarget;
   const lock = stack.view.table("stackLock").get(stack.name);
+  // If the last deploy failed, these are the services of its file that still do not exist.
   const uncreated = stack.releases[0]?.unsent?.uncreated.filter(({ name }) => !stack.services.has(name)) ?? [];
   return {
     Releases: stack.releases.map((each) =>
@@ -84,6 +85,7 @@ function encodeRelease(
   { number, meta, origin, result, error, changed, rollbackTo, points }: Release,
   Current: boolean,
 ): StackRelease {
+  // A restore point has a phase only while it is being taken, and no rollback can use it yet.
   const shown = points.filter(({ phase }) => phase === undefined);
   return {
     Number: number,

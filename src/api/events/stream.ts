@@ -60,6 +60,7 @@ export async function swarmEventStream(call: Call): Promise<HandlerResult> {
   const control = relayed ? undefined : (node.localControl() ?? node.control());
   if (!relayed && !control && node.quorum()) endOnceCaughtUp(node, end, signal);
   const reading = AbortSignal.any([signal, over.signal]);
+  // The swarm's events, as lines. `lines` below are the engine's.
   const ours = control && swarmLines(shownEvents(call, control, reading), filters, period, nanoseconds(clock.now()));
   endAt(clock, period.until, over, end, signal);
   const lines = engine && withSwarmNetworkEvents(byLine(engine.body), filters, shared.aliases);
@@ -133,6 +134,7 @@ function relayedEvents(
 
 async function engineEvents(call: Call, filters: Filters, signal: AbortSignal): Promise<EngineResponse | undefined> {
   const { modules } = call.shared;
+  // A worker that has relayed its task's request adds the events of its own engine.
   if (isRelayed(call.request) || !filters.some("scope", (scope) => scope === "local")) return undefined;
   const query = seesHost(call.rights) ? call.request.query : publicEventQuery(call.query);
   try {

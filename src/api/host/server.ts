@@ -104,6 +104,7 @@ export function createApiServer(options: ApiServerOptions, modules: ApiServerMod
     unbound?.close();
     await api.audit.close();
   };
+  // Serves the connections from `accept`. It listens on no socket of its own.
   let unbound: Server | undefined;
   return {
     close,
@@ -182,6 +183,7 @@ class RequestDispatcher {
     server.on("connection", (socket) => socket.setKeepAlive?.(true, 60_000));
     server.on("request", (message: IncomingMessage, response: ServerResponse) => {
       const entry = this.#load.enter(message, response, () => this.#isEndless(message));
+      // The client has sent too many requests on this connection without waiting for their responses.
       if (entry === "pipelined") return void message.socket.destroy();
       if (entry !== "counted")
         return void respond(response, errorResponse(429, entry.refusal), connectionCloseHeader).catch(() => undefined);
@@ -206,6 +208,7 @@ class RequestDispatcher {
     return server;
   }
 
+  /** Whether the request's body is a stream that may stay open for any time, such as the input of an exec. */
   #isEndless(message: IncomingMessage): boolean {
     const { route } = this.#api.destination(message.method ?? "GET", parseTarget(message).path) ?? {};
     return route?.where === "here" && route.upload === "endless";
@@ -226,11 +229,13 @@ class RequestDispatcher {
   async #serve(message: IncomingMessage, response: ServerResponse): Promise<void> {
     if (this.#opened) await this.#opened;
     const given = parseTarget(message);
+    // A Compose container's name resolves to a path with its ID, or to a handler if the swarm must serve the request.
     const resolving = this.#api.resolveName(message.method ?? "GET", given.path, identifyCaller(message.socket));
     const resolved = resolving ? await resolving : given.path;
     const target = typeof resolved === "string" ? { ...given, path: resolved } : given;
     const destination = this.#api.destination(message.method ?? "GET", target.path);
     const route = destination?.route;
+    // A request for the engine passes as bytes, unless Skep must redact the response for a caller that is not an admin.
     const isForEngine = destination && route?.where === "engine" && message.method !== "OPTIONS";
     if (
       isForEngine &&
@@ -291,6 +296,7 @@ class RequestDispatcher {
     });
   }
 
+  /** Serves the streams of a `docker exec` whose command runs through the swarm, as on another node. */
   async #serveExec(message: IncomingMessage, socket: Duplex, head: Buffer): Promise<void> {
     const ended = new AbortController();
     socket.on("error", () => socket.destroy()).once("close", () => ended.abort(new Error("the client disconnected")));

@@ -32,6 +32,7 @@ export function eventsFor(control: Control, rights: Rights, period: PastRange) {
   const { view } = control;
   const nowMs = control.swarmTime();
   const stored = [...view.table("journalEvent").all()].sort((a, b) => Number(b.id) - Number(a.id));
+  // The journal has a release only once it has ended, so those that still deploy get an entry here.
   const running = [...view.table("release").all()].flatMap((row) => {
     if (row.result !== "deploying") return [];
     const { firstMs, ...event } = releaseEventOf(row);
@@ -89,7 +90,8 @@ function splitByRelease(changes: readonly UserChange[], events: readonly Journal
 
 /** Adds the changes, the origin and the cause. */
 function withRelease(view: View, rights: Rights, event: JournalEvent, parts: readonly UserChange[] = []): JournalEvent {
-  // An entry below format 11 has no origin. The row is another release's if the stack was removed and deployed again.
+  // An entry from before level 11 of the stored format does not say who deployed what, so the release's row is asked.
+  // A row that is newer than the entry belongs to another release: the stack was removed and deployed again.
   const row = event.origin === undefined && view.table("release").get(releaseId(event.stack, event.release));
   const { origin, cause } = row && millis(row.meta?.createdAt) <= event.lastMs ? releaseEventOf(row) : event;
   const changed = event.services.map((name) => {

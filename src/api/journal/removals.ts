@@ -11,15 +11,20 @@ export interface Removed extends Tombstone {
   readonly isWithheld?: boolean;
 }
 
-/** The nodes, and the services of the caller's stacks, oldest first. Below format 11, only the audit trail has them. */
+/**
+ * The removed nodes, and the removed services of the caller's stacks, oldest first. Each has left a *tombstone*: a row
+ * with its name and lifetime. Removals from before level 11 of the stored format are only in the audit trail.
+ */
 export function removals({ control, rights }: LeaderCall) {
   const { view } = control;
   const all: Removed[] = [...view.table("tombstone").all()];
   const deploys = [...view.table("journalEvent").by("kind", "deploy")];
+  // The trail is not needed once tombstones have been written for as long as the journal reaches back.
   const records = notedSinceMs(view) > control.swarmTime() - journalDaysMs ? recordsAfter(view, 0) : [];
   for (const { object, action, result, objectId: id, name, timeMs } of records) {
     if (!/^(service|node) remove ok$/.test(`${object} ${action} ${result}`) || view.table("tombstone").get(id))
       continue;
+    // The stack is guessed from a deploy of that service, or else from its name: `shop_web` → `shop`.
     const stack = deploys.find(({ services }) => services.includes(name))?.stack ?? /^(.+?)_/.exec(name)?.[1];
     const isNode = object === "node";
     const tombstone = Tombstone.fromPartial({ id, isNode, name, stack, meta: { createdAt: wallTime(timeMs) } });
@@ -38,6 +43,7 @@ export function removalGaps(
 ) {
   const gaps: LogGap[] = [];
   for (const each of removed) {
+    // A node that was down before its removal has no logs after that time.
     const endMs = each.downMs ?? removedMs(each);
     if (endMs < period.sinceMs || each.createdMs > period.untilMs) continue;
     if (each.isWithheld) gaps.push({ text: withheldText(each) });

@@ -8,6 +8,7 @@ import { readFilters } from "../filters.ts";
 import { at, changing, each, hide, type Rule } from "./json-rules.ts";
 
 const isId = (text: unknown): boolean => typeof text === "string" && /^(?:sha256:)?[0-9a-f]{64}$/.test(text);
+/** A *stored* image was built for the swarm, and is kept by its managers instead of a registry. */
 const isStored = (name: unknown): boolean => typeof name === "string" && isNameOfStoredImage(name);
 const hideId: Rule = (json) => (isId(json) ? hide(json) : json);
 
@@ -19,7 +20,7 @@ export const listedContainerImage = onlyIf((json) => isStored(at(json, "Image"))
 
 export const containerImage = onlyIf((json) => isStored(at(json, "Config", "Image")), changing({ Image: hide }));
 
-/** The previous build of a service has no name any more. */
+/** Also hides the id of an image without a name, which may be the previous build of a service. */
 export const listedImage = onlyIf(
   (json) => {
     const names = [at(json, "RepoTags"), at(json, "RepoDigests")].flat().filter((name) => typeof name === "string");

@@ -100,7 +100,9 @@ async function* batch(
     seen += 1;
     if (seen % turnRecords === 0) await sleep(shared.modules.clock, 1);
   }
+  // Records are numbered without gaps, so the trail has already dropped those that the scan did not see.
   const missed = after === undefined || found.length >= tail ? 0 : cursor - after - seen;
+  // `found` is newest first.
   while (found.length > turnRecords) {
     yield lines(found.splice(-turnRecords).reverse().map(encodeRecord));
     await sleep(shared.modules.clock, 1);

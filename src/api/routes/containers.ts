@@ -22,6 +22,7 @@ type Filters = ReturnType<typeof readFilters>;
 
 async function list(call: Call): Promise<HandlerResult> {
   const requested = call.query.get("filters");
+  // Only these filters need Skep's help.
   if (!/is-task|"network"|"name"|"id"|"health"|swarm\.task\.|com\.docker\.compose\./.test(requested))
     return passToEngine;
   const given = readFilters(requested);
@@ -43,6 +44,7 @@ async function list(call: Call): Promise<HandlerResult> {
   const isTask = word === "true" || word === "1";
   const sent = isTask ? { ...others, label: [...(others["label"] ?? []), taskLabel] } : filters;
   const isByProject = label?.some((each) => each.startsWith("com.docker.compose."));
+  // A node keeps a replica's earlier containers for their logs. Docker Compose would have removed them.
   const replaced = isByProject ? await findReplaced(call.shared.modules) : undefined;
   if (replaced?.size || tellsHealthApart(sent)) return listWhere(call, sent, ({ Id }) => !replaced?.has(Id));
   return { passToEngine: true, query: queryWith(call, sent) };
@@ -73,6 +75,7 @@ async function listWhere(call: Call, filters: Filters, isListed: (row: Row) => b
   return jsonText(forCaller(call, listedContainers, shown));
 }
 
+/** Whether the filter selects only one of healthy and unhealthy, so that the engine's wrong "unhealthy" matters. */
 function tellsHealthApart({ health = [] }: Filters): boolean {
   return health.includes("healthy") !== health.includes("unhealthy");
 }

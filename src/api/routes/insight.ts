@@ -59,6 +59,7 @@ export const insightRoutes: readonly Route[] = [
 async function convergence(call: LeaderCall): Promise<ApiResponse> {
   const { query, shared } = call;
   const insight = await shared.modules.insight();
+  // The work pauses between services, so it reads a frozen state.
   using view = pinned(viewWithPublicErrors(call));
   const input = query.get("service");
   const stack = query.get("stack");
@@ -138,6 +139,7 @@ async function planStack(call: LeaderCall): Promise<ApiResponse> {
   return jsonText(toJson(answer));
 }
 
+/** Describes the manual changes to the stack's services that this deploy would undo. */
 async function droppedBy({ control }: LeaderCall, request: StackRequest, rotated: readonly string[]) {
   using view = pinned(control.view);
   const stack = new Stack(view, stackOf(request.changes[0]?.spec) ?? "");
@@ -146,11 +148,13 @@ async function droppedBy({ control }: LeaderCall, request: StackRequest, rotated
   return droppedHotfixes(stack, new Stack(draft, stack.name), rotated);
 }
 
+/** Adds the findings about the service's volumes and directories, for the spec that the request would end with. */
 async function validated<T extends ServiceRequest>(call: LeaderCall, request: T): Promise<T> {
   const { view } = call.control;
   const { rollback } = request.options;
   const service = request.service === undefined ? undefined : findService(view, request.service);
   const author = userOf(call.request.caller);
+  // The user's deploy has just failed before it changed this service, so a rollback leaves it on its current spec.
   const stays = service && staysOnRollback(view, service, author, call.shared.modules.clock.now());
   const targetOf = stays ? specOf : previousSpecOf;
   const spec = (rollback && service && targetOf(view, service)) || request.spec;
@@ -158,7 +162,7 @@ async function validated<T extends ServiceRequest>(call: LeaderCall, request: T)
   return { ...request, author, options: { ...request.options, data } };
 }
 
-/** The plan of each service alone has had its refusals. */
+/** Leaves out the findings with remedies. Those are refusals, which the plan of each single service reports. */
 function warningsOf(request: ServiceRequest | undefined): readonly string[] {
   return request?.options.data?.findings.filter(({ remedies }) => !remedies).map(findingText) ?? [];
 }
@@ -184,6 +188,7 @@ async function planNode(call: LeaderCall, spec: NodeSpec): Promise<ApiResponse> 
   const { control, id, shared } = call;
   const { clock } = shared.modules;
   const insight = await shared.modules.insight();
+  // The plan of a drain must know which directories of a checkout only this node has.
   if (spec.availability === NodeAvailability.DRAIN) await shared.modules.node.leading()?.provisionalHomes?.update();
   const plan = await insight.planNode(control, { node: id, spec }, clock.now(), shared.modules.node.leading()?.volumes);
   const LeftFiles = await leftFilesOf(call, plan);

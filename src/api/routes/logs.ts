@@ -48,6 +48,7 @@ export const logRoutes: readonly Route[] = [
 function serviceLogs(call: LeaderCall): ApiResponse {
   const { view } = call.control;
   const read = readOf(call);
+  // `retained` asks for the lines of removed containers too, and `failed` for those of failed tasks.
   const removed = read.retained || read.filter?.failed ? removals(call) : undefined;
   const isPresent = [...view.table("service").by("name", nameKey(call.id))].some(({ name }) => name === call.id);
   const gone = isPresent ? undefined : removed?.services.findLast(({ id, name }) => [id, name].includes(call.id));
@@ -58,6 +59,7 @@ function serviceLogs(call: LeaderCall): ApiResponse {
   return logs(call, past ?? { kind: "service", id: service.id }, read, specOf(view, service));
 }
 
+/** Selects `last` and the removed services that had its name before, and lists the gaps in their logs. */
 function pastSelector(call: LeaderCall, last: Removed, removed: ReturnType<typeof removals>, read: LogReadOptions) {
   const { view } = call.control;
   const period = logPeriodOf(read);
@@ -88,10 +90,13 @@ function listRemoved(call: LeaderCall): ApiResponse {
   return jsonText(toJson(listed));
 }
 
+/** A request with `since` also reads the lines that nodes retain from removed containers, unless it opts out. */
 function readOf({ query, control }: LeaderCall): LogReadOptions {
   const { read } = decodeLogQuery(query);
-  const isWanted = read.since && !read.filter?.failed && (query.get("retained") === "" || query.flag("retained"));
-  return isWanted && settingOf("log-retention", control.view.cluster) !== "off" ? { ...read, retained: true } : read;
+  const wantsRetained = read.since && !read.filter?.failed && (query.get("retained") === "" || query.flag("retained"));
+  return wantsRetained && settingOf("log-retention", control.view.cluster) !== "off"
+    ? { ...read, retained: true }
+    : read;
 }
 
 /**

@@ -169,11 +169,13 @@ async function findOwner(call: Call): Promise<Owner> {
   const engineResult = await engineNetwork(call, input).catch(() => undefined);
   const found = engineResult && "found" in engineResult ? engineResult.found : undefined;
   const swarmId = found && swarmIdOf(found);
+  // The engine has a network of its own with the same name.
   if (found && !swarmId && found.Name === known?.name) throw ambiguous(call);
   if (known) return { id: known.id };
   if (found) return swarmId ? { id: swarmId, bridge: found } : { id: undefined };
   const isUnknown = engineResult !== undefined && "refusal" in engineResult && engineResult.refusal.status === 404;
   if (!isUnknown) return { id: undefined };
+  // The engine does not know the input, so the leader looks it up, and reports a miss.
   if (isManager(call)) return { id: input };
   const bridge = await namedBridge(call, input);
   return bridge ? { id: swarmIdOf(bridge), bridge } : { id: undefined };

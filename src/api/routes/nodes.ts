@@ -46,9 +46,11 @@ async function update({ control, id, query, request, shared }: LeaderCall): Prom
   const version = query.version("node");
   const spec = decodeNodeSpec(readBody(request, "NodeSpec"));
   const { view } = control;
+  // A drain must know which directories of a checkout only this node has.
   if (spec.availability === NodeAvailability.DRAIN) await shared.modules.node.leading()?.provisionalHomes?.update();
   const movesDirectories = spec.movesDirectories && spec.availability === NodeAvailability.DRAIN;
   const tasks = movesDirectories ? view.table("task").by("node", findNode(view, id).id) : [];
+  // If the drain also moves bind mounts, the swarm starts to track the directories that only this node's tasks write.
   const adopted = await findUnhomedDirectories(view, shared.modules.node.leading()?.volumes, tasks);
   await control.nodes.update(request.id, id, version, spec, adopted);
   return done();

@@ -33,6 +33,7 @@ import { learnRecentWrites, withNodeFacts } from "../volumes/validation.ts";
 import { createExec, ownerOf } from "./exec.ts";
 import { specOfRequest } from "./services.ts";
 
+/** Checks a deployer's rights against both the stored spec and the one in the request. */
 const runsSpec: DeployerRule = {
   ...changesService,
   specs: (call) => ({ stored: startsTasks.specs?.(call).stored ?? [], asked: specIn(call) }),
@@ -56,15 +57,18 @@ function specIn({ request, version }: LeaderCall): ServiceSpec {
   return spec;
 }
 
+/** Creates the run as a job of its own. `given`: a spec from the client, which it uses instead of the service's. */
 async function create(call: LeaderCall, given?: ServiceSpec): Promise<ApiResponse> {
   const { control, request, id } = call;
   // Ports, names and aliases need the right to deploy.
   const command = { ...decodeRun(request), container: given && decodeRunContainer(request) };
   const service = findService(control.view, id);
-  // A run that shares the data gets the service's volumes even while they count as empty.
+  // The run's mounts depend on which of the service's volumes have data, so the nodes are asked for recent writes.
+  // A run that shares the data needs no answer: it gets the volumes even while they count as empty.
   if (!command.sharesData) await learnRecentWrites(call, [specOf(control.view, service)]);
   const spec = given ?? runSpecOf(control.view, service);
-  // A tool that only ever runs on demand has no task whose data its default command could corrupt.
+  // A run of the service's own program on its data is refused, because two instances could corrupt it. The exception
+  // is a tool that only ever runs on demand, and so has no task.
   const isAlone =
     given && ![...control.view.table("task").by("service", service.id)].some((task) => !isTerminal(stateOf(task)));
   if (!isAlone) acceptFindings(await withNodeFacts(call, (facts) => validateRunData(spec, command, facts)));
@@ -74,6 +78,7 @@ async function create(call: LeaderCall, given?: ServiceSpec): Promise<ApiRespons
   return jsonText(toJson({ ID, Name, ReadOnly: readOnlyPathsOf(control.view, ID), ReadOnlyAnonymous }), 201);
 }
 
+/** The client shows that it is still there, and gets the run's status. */
 async function renew(call: LeaderCall): Promise<ApiResponse> {
   const { insight, clock } = call.shared.modules;
   const reports = await insight();

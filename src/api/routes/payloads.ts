@@ -32,6 +32,7 @@ export const payloadRoutes: readonly Route[] = payloadKinds.flatMap((kind) => [
 function list(kind: PayloadKind, call: LeaderCall): ApiResponse {
   const { control, query, rights } = call;
   const filters = Filters.parse(query.get("filters"), filterKeys[kind]);
+  // Listing a stack's secrets is what tells Docker's removal of a stack from its deploy.
   if (kind === "secret") noteSecretListing(call, filters.get("label"));
   const rows = currentPayloads(control.view, kind).filter((row) => matches(row, filters));
   return listResponse(rows, (row) => [bytesOf(payloadJson(kind, row, rights))]);
@@ -61,6 +62,7 @@ async function update(kind: PayloadKind, { control, id, query, request }: Leader
 }
 
 async function remove(kind: PayloadKind, { control, id, request }: LeaderCall): Promise<ApiResponse> {
+  // The names of the services whose unfinished update still needs the value, which stays for them.
   const keepers = await control.payloads.remove(request.id, kind, id);
   // Docker's response has no body.
   return keepers.length === 0 ? done(204) : { ...done(204), headers: { "Skep-Kept-For": listSome(keepers, 3) } };

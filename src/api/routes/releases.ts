@@ -52,7 +52,10 @@ import { withNodeFacts } from "../volumes/validation.ts";
 
 const ownStack: DeployerRule = { check: (deployer, call) => deployer.requireOwnStack(nameOf(call)) };
 
-/** A pattern also covers a name that is to become a preview. */
+/**
+ * A preview is a stack that expires. A deployer whose rights have a pattern of names may also lock a matching name
+ * that no stack has yet, to create or remove a preview.
+ */
 const locksStack: DeployerRule = {
   check(deployer, call) {
     const body = readBody(call.request, "StackLockRequest");
@@ -64,7 +67,7 @@ const locksStack: DeployerRule = {
 /** Timeout for a node to list its volumes for a new preview. */
 const listMs = 5_000;
 
-/** The answer names volumes, so the specs must be ones that the deployer may send. */
+/** The plan of a restore point names volumes, so the specs must be ones that the deployer may send. */
 const savesData: DeployerRule = {
   check(deployer, call) {
     ownStack.check?.(deployer, call);
@@ -117,6 +120,7 @@ export const releaseRoutes: readonly Route[] = [
 
 const nameOf = ({ id }: LeaderCall): string => decodeName("stack", id);
 const tokenOf = ({ query }: LeaderCall): string => query.get("lock");
+/** A rollback that carries the lock's token is the automatic one of a failed deploy. */
 const optionsOf = (call: LeaderCall) =>
   decodeRollback(readBody(call.request, "StackRollbackRequest"), tokenOf(call) !== "");
 
@@ -142,6 +146,7 @@ async function lock(call: LeaderCall): Promise<ApiResponse> {
     preview: isRemoval ? undefined : await previewRequest(call, body),
     recovered: isRemoval || body.flag("Run") ? undefined : await recoveredRelease(call),
   };
+  // There is no token if the command has nothing to do (`skipped`), or the stack rejects automatic deploys (`held`).
   const { token, skipped, held, needsRelease, manual } = await control.releases.lock(request.id, nameOf(call), asked);
   const ClientService = serviceOfClient(new Stack(control.view, call.id), body.text("Hostname"));
   const answer: StackLockResponse = {
@@ -265,10 +270,12 @@ async function rollBack(call: LeaderCall): Promise<ApiResponse> {
     facts,
   );
   const answer = encodeRollback({ ...started, warnings: plan.warnings }, started.release);
+  // After a user's rollback, the stack may reject automatic deploys, which would undo it.
   const holds = started.release > 0 && !tokenOf(call) && shownHoldOf(new Stack(control.view, call.id));
   return jsonText(toJson({ ...answer, ...(holds && { Holds: true }) } satisfies StackRollback));
 }
 
+/** The number of the newest release, if it has failed but works by now, as after a late DNS record. */
 async function recoveredRelease({ control, id, shared }: LeaderCall): Promise<number | undefined> {
   const insight = await shared.modules.insight();
   const stack = new Stack(control.view, id);

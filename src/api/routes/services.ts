@@ -95,6 +95,7 @@ function list(call: LeaderCall): ApiResponse {
   const { control, query, version } = call;
   const { view } = control;
   const filters = Filters.parse(query.get("filters"), filterKeys);
+  // A deploy by Docker's CLI is recognized by its requests, and begins with this list.
   noteListing(call, filters.get("label"));
   const withStatus = query.flag("status") && !isBelow(version, "1.41");
   const services = [...view.table("service").all()].filter((service) => matches(view, service, filters));
@@ -176,6 +177,8 @@ function inspect(call: LeaderCall): ApiResponse {
   const service = findService(control.view, id);
   const rows = rowsFor(call, service);
   noteInspection(call, specOf(control.view, service));
+  // A site, which is a service with HTTP routes, has Skep's own update defaults. Docker's CLI gets blank settings to
+  // start its update from, and sees an automatic rollback as a pause, because it exits with 0 after a rollback.
   if (!withDefaults && isDockerCli(call.request) && specOf(control.view, service).sites)
     return objectResponse(
       rows.serviceWithDefaults(control.view, withRollbackAsPause(control.view, service), withBlankSettings),
@@ -189,9 +192,11 @@ async function update(call: LeaderCall): Promise<ApiResponse> {
   const { control, id, query, request, version, shared, rights } = call;
   const requested = specOfRequest(request, version);
   const service = findService(control.view, id);
+  // The spec as clients see it: with the labels of the access rules that protect its routes now.
   const stored = heldSpecOf(control.view, service);
   refuseTopLevelChange(readBody(request, "ServiceSpec"), requested, stored);
   const whole = withProjectDefaults(control.view, preserveServiceFields(requested, stored, version), stored);
+  // Removes the blank settings that `inspect` has added.
   const spec = isDockerCli(request) ? withoutBlankSettings(whole, stored) : whole;
   const options = {
     ...updateOptions(query, shared.modules.clock.now()),
@@ -202,6 +207,7 @@ async function update(call: LeaderCall): Promise<ApiResponse> {
     isStopped: asksForStop(call, spec),
     hasFileReplicas: call.query.get("lock") !== "" && !call.query.flag("manualScale"),
   };
+  // The user's deploy has just failed before it changed this service, so there is nothing to roll back.
   const stays =
     options.rollback && staysOnRollback(control.view, service, userOf(request.caller), shared.modules.clock.now());
   const previous = stays ? stored : previousSpecOf(control.view, service);
@@ -210,13 +216,14 @@ async function update(call: LeaderCall): Promise<ApiResponse> {
   const kept = options.rollback ? keptSecretWarnings(control.view, previous, stored) : [];
   const found = [...acceptFindings(data.findings), ...kept];
   await control.services.update(request.id, id, query.version("service"), spec, { ...options, data });
-  // The leader has noted the attempt, so that the next one goes further.
+  // The update has only noted the attempt, so that a second rollback does return to the previous spec.
   if (stays) throw stayError(service);
   const now = control.view.table("service").get(service.id);
   const updated = options.rollback ? undefined : now;
   const ignored = updated && ignoredReplicasWarning(spec, specOf(control.view, updated));
   // `docker stack deploy` hides the warnings of a create, so its updates repeat those that still hold.
   const repeats = options.source === "file";
+  // A staged service is prepared, but starts no tasks yet.
   const staged = isStaged(service) ? stagedWarning(service.name) : undefined;
   const Warnings = collectWarnings(
     control.view,

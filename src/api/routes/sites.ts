@@ -61,10 +61,12 @@ async function readLogs(call: LeaderCall): Promise<ApiResponse> {
   const cursor = query.get("cursor");
   // A request stays with the service that answered it, when its site passes to another service or is removed.
   const { services: removed = [], nodes = [] } = cursor === "" ? removals(call) : {};
+  // A removed service is withheld from the caller if its stack is only a guess.
   const earlier = removed.filter(({ isWithheld }) => !isWithheld);
   const asked = query.get("service");
   const named = asked && !earlier.some(({ name }) => name === asked) ? findService(view, asked) : undefined;
   if (named && !isOwn(named)) throw permissionDenied(`service ${named.name} is not in your stacks`, "outside-stacks");
+  // Present services get the form of removed ones, which is called a tombstone: name, lifetime and sites.
   const present = [...view.table("service").all()].filter(isOwn).map((each) => serviceTombstone(view, each));
   const all = [...present, ...earlier].filter(({ name }) => !asked || name === (named?.name ?? asked));
   const input = query.get("site");
@@ -74,6 +76,7 @@ async function readLogs(call: LeaderCall): Promise<ApiResponse> {
     if (site && serving.length === 0 && !findSite(view, input).claims.some(({ service }) => isOwn(service)))
       throw permissionDenied(`the site ${site} is not in your stacks`, "outside-stacks");
   };
+  // A filtered request searches all of the caller's services, so it is refused only if it finds nothing.
   if (!filter) requireSite();
   const createdMs = Math.min(...serving.map((each) => each.createdMs));
   const period = { sinceMs: filter?.sinceMs ?? 0, untilMs: filter?.untilMs || Infinity };

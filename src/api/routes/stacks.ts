@@ -31,6 +31,7 @@ export const stackRoutes: readonly Route[] = [
   ),
 ];
 
+/** `only`: the named volumes to remove, by default all. Anonymous volumes are removed in any case. */
 async function pruneVolumes(call: LeaderCall, only: readonly string[] | undefined): Promise<ApiResponse> {
   const { id: stack, control } = call;
   const { view } = control;
@@ -41,8 +42,10 @@ async function pruneVolumes(call: LeaderCall, only: readonly string[] | undefine
       `cannot remove the volumes of stack ${stack}: remove its service ${service.name} first`,
     );
   }
+  // Tells which volumes to spare: external ones, and named ones outside `only`.
   const spares = sparedVolumes(view, stack, only);
   await refuseVolumesInUse(call, spares);
+  // A deployer also may not remove set-aside copies, which hold a volume's older data, or any restore points.
   const stays: Spares = (copy) =>
     spares?.(copy) === true || keptForAdmin(call, { Name: copy.name, Labels: copy.labels }) !== undefined;
   const pruned = await pruneStackVolumes(requireNodeVolumes(call), stack, isDeployer(call.rights) ? stays : spares);
@@ -51,6 +54,7 @@ async function pruneVolumes(call: LeaderCall, only: readonly string[] | undefine
   );
   const removedNames = new Set(pruned.flatMap(({ removed }) => removed));
   const { Volumes } = await survey(call, { measure: false });
+  // The prune has found volumes by the stack's label. This second pass finds the stack's copies that lack it.
   const rest = leftoversOf(view, stack, Volumes, removedNames, (copy) => keptForAdmin(call, copy)).filter(
     ({ copy }) => !spares?.({ name: copy.Name, labels: copy.Labels }),
   );
@@ -86,6 +90,7 @@ async function refuseVolumesInUse(call: LeaderCall, spares: Spares | undefined):
   // An engine protects only the volumes of containers, and a service that waits or is scaled to 0 has none.
   const { view } = call.control;
   const users = volumeUsers(view);
+  // `home` is the node that has the volume's current data, and `move` a transfer to another node.
   const needed = [...view.table("volume").all()].filter(({ id, home, move }) => move || (home && users.has(id)));
   const query = { names: needed.map(({ id }) => id), nodeIds: [...new Set(needed.map(({ home }) => home))] };
   const copies = (await requireNodeVolumes(call).list(query)).flatMap(({ copies = [] }) => copies);

@@ -55,9 +55,10 @@ async function restoreFromTarget(call: Call): Promise<ApiResponse> {
   const { node, restic } = call.shared.modules;
   requireRestorable(call);
   const options = restoreOptions(call);
+  // A drill restores a harmless copy as a rehearsal. A replacement tells the original swarm that it is obsolete.
   if (options.isDrill && call.query.flag("replace"))
     throw invalid("a drill cannot replace the original swarm: use either --drill or --replace");
-  // Any other host may be rehearsing, but a worker takes its real tasks away from the original.
+  // A restore on a worker always replaces the original, because it takes that worker's real tasks away from it.
   const replaces = call.query.flag("replace") || node.state().local === "active";
   const choice = decodeSnapshotChoice(call.query);
   const body = readBody(call.request, "restore");
@@ -77,6 +78,7 @@ async function restoreFromTarget(call: Call): Promise<ApiResponse> {
         () => undefined,
       );
     const state = restic.readStream(repository, snapshot.id, reading.signal);
+    // What was revoked after the chosen snapshot must stay revoked, so the restore also reads these later states.
     const laterStates = statesWithRevocations(snapshots, snapshot).map(
       ({ id }) =>
         () =>

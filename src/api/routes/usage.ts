@@ -77,6 +77,7 @@ async function list(call: LeaderCall): Promise<PastObjects> {
 
 /** What exists now, and what has only a history. The journal knows the name of a removed node. */
 function objectsOf(view: View, type: "service" | "site" | "node", keys: readonly string[]): PastObjects["Objects"] {
+  // `hidden` is the internal port through which the proxies reach a service, so only a site has one.
   const services = [...view.table("service").all()].filter(({ hidden }) => type === "service" || hidden);
   const present = new Map(
     type === "node"

@@ -15,7 +15,10 @@ while IFS=: read -r _ controllers group; do
   { read -r share <"$top$group/$file" && [ "$share" -gt $usual ] && echo $$ >$top/cgroup.procs; } 2>/dev/null
 done </proc/self/cgroup`;
 
-/** Kills the process group when file descriptor 4 closes. The program gets the usual umask. */
+/**
+ * Kills the process group when file descriptor 4 closes. A background shell waits for that, and is itself killed
+ * (`kill $!`) if the program ends first. The program gets the usual umask.
+ */
 const killWithDaemon = `{ read -r _ <&4; kill -KILL 0; } >/dev/null 2>&1 3>&- &
 umask 022
 "$@" 4<&-

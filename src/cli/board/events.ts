@@ -40,6 +40,7 @@ export function eventsBetween(before: Board, after: Board, changes: readonly Ove
     else if (Table === "volumes") add("volume", Row, volumeNotes(before.volumes.get(ID), Row));
     else if (!before.networks.has(ID)) add("network", Row, [["ok", "was created"]]);
   }
+  // The tasks of a service that reached the same state share one event.
   for (const similar of Map.groupBy(tasks, (task) => `${task.ServiceID} ${taskStateLabel(task)}`).values()) {
     const last = similar.reduce((a, b) => (b.Since > a.Since ? b : a));
     const service = after.services.get(last.ServiceID);
@@ -50,6 +51,7 @@ export function eventsBetween(before: Board, after: Board, changes: readonly Ove
 
 const kinds = { nodes: "node", services: "service", networks: "network", volumes: "volume" } as const;
 
+/** `storedMs`: the time that the row itself gives. On the first dashboard, a note without one makes no event. */
 type EventNote = readonly [health: Health, text: string, storedMs?: number | undefined, isProvisional?: boolean];
 
 const removal: readonly EventNote[] = [["idle", "was removed"]];

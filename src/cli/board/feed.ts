@@ -25,7 +25,7 @@ const noLeaderRetryMs = 1_000;
 /** A revoked credential stays revoked, and the daemon counts each refusal against the client's address. */
 const refusedRetryMs = 30_000;
 const usageEveryMs = 5_000;
-/** The journal is read sooner if the dashboard has provisional events. */
+/** The journal is read sooner if the dashboard has provisional events, which its entries will replace. */
 const journalEveryMs = 15_000;
 /** The most entries of the journal among the events of a dashboard. */
 const journalEntriesMax = 300;
@@ -105,6 +105,7 @@ export class BoardFeed {
       let isFirst = true;
       for await (const lines of splitLines(body)) {
         for (const line of lines.map((text) => JSON.parse(text) as OverviewLine)) {
+          // A line with `At` ends a batch. The first batch has all rows, so the rows that it lacks were removed.
           if ("At" in line) {
             this.#publishBatch(isFirst ? withRemovals(this.#board, changes) : changes, line, stale);
             [changes, isFirst] = [[], false];
@@ -141,6 +142,7 @@ export class BoardFeed {
       });
       const hasSites = [...this.#board.services.values()].some(({ URLs }) => URLs?.length);
       const sites = hasSites ? await client.get<SiteRoute[]>("/skep/v1/sites", { signal }).catch(() => null) : [];
+      // The journal is skipped if the daemon has just refused the credential.
       const journal = waitMs === usageEveryMs ? await this.#readJournal() : undefined;
       signal.throwIfAborted();
       this.#publish({ usage, sites, ...(journal && { journal }) });

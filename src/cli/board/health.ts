@@ -22,6 +22,7 @@ export function taskHealth({ nodes }: Tables, task: TaskOverview): Health {
   if (hasEnded(task)) return "idle";
   if (nodes.get(task.NodeID)?.State === "down") return "failed";
   if (!isDesired(task)) return "idle";
+  // `Health` is set only if the task is unhealthy, or its probes cannot run.
   if (task.State === "running") return task.Health ? "warning" : "ok";
   return task.Error === undefined ? "busy" : "warning";
 }
@@ -38,6 +39,7 @@ export function serviceHealth(service: ServiceOverview): Health {
 /** For a service without a problem. */
 function progressHealth({ Explanation: { Verdict, Running, Desired, Waits, Update, Job } }: ServiceOverview): Health {
   const wantsNoTasks = Verdict?.Reason === "tasks-missing" && Desired === 0;
+  // "held": the service is prepared, but not started yet.
   if (Verdict?.Reason === "held" || wantsNoTasks) return "idle";
   const isRolling = Update?.State === "updating" || Update?.State === "rollback_started";
   const isChanging = Verdict?.State === "waiting" || (Verdict?.State === "progressing" && !Job);

@@ -14,6 +14,7 @@ const types = ["swarm", "node", "service", "volume", "registry"];
 export function listProblems(board: Board): readonly Problem[] {
   const { services, volumes, atMs } = board;
   const all = [
+    // A problem that another one sums up gets no card of its own.
     ...cardsOf(board, withoutParts([...board.problems.values()])),
     ...byName([...services.values()].filter((service) => serviceHealth(service) === "busy")).map((service) =>
       serviceProblem(service, atMs),

@@ -9,6 +9,7 @@ import { parseTimeMs } from "../words.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 
+/** `type` is written as in Go: `*T` is a pointer, and `[]T` a slice. In a shape, `@T` is an embedded struct. */
 export function typedValue(type: string, json: unknown): unknown {
   if (type.startsWith("*"))
     return json === undefined || json === null ? nilPointer(type) : typedValue(type.slice(1), json);
@@ -54,6 +55,7 @@ export class GoStruct extends TemplateObject {
       const promoted = new GoStruct(type, this.json).field(name);
       if (promoted !== noField) return promoted;
     }
+    // A shape with the entry "*" accepts any other field that the JSON has.
     return this.shape.has("*") && Object.hasOwn(this.json, name) ? this.json[name] : noField;
   }
 

@@ -96,6 +96,7 @@ function completeFlag(table: FlagTable, word: string): Completion {
 }
 
 function completeValue(flag: Flag<unknown> | undefined, before: string): Completion {
+  // Only a switch has `bare`, which is its value when it is given without one.
   const offers = flag?.type.bare === undefined ? flag?.offers : { words: ["true", "false"] };
   return offers === undefined ? noCompletion : { offers, before, taken: [] };
 }

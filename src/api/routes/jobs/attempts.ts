@@ -29,6 +29,8 @@ function runAttempts(view: View, tasks: readonly Task[]): RunAttempts {
   const byAge = tasks.toSorted(
     (a, b) => a.slot - b.slot || (a.earlierAttempts ?? 0) - (b.earlierAttempts ?? 0) || createdAtMs(a) - createdAtMs(b),
   );
+  // A global job has no slots, so its tasks are grouped by node. `count` includes attempts whose tasks were deleted.
+  // The slots with the most attempts come first, because the list is cut.
   const slots = [...Map.groupBy(byAge, ({ slot, nodeId }) => slot || nodeId).values()]
     .map((slot) => ({ count: countAttempts(slot), kept: slot.filter(isAttempt) }))
     .sort((a, b) => b.count - a.count);

@@ -50,7 +50,9 @@ export class AttachedUp {
   async prepare(): Promise<ReadStack> {
     await this.#watcher.skipPast();
     const { stack } = this.#project;
-    // A new policy would replace a running container. The abort stops such a service instead.
+    // `stoppedLabel` marks a service without `restart` in its file, which Skep restarts after a failure by default.
+    // With an abort flag, it gets the policy "none". A service that is running is left alone, because a new policy
+    // would replace its container. The abort stops it instead.
     const running = (await this.#members(this.#keys.watched))
       .filter(({ Spec, ServiceStatus }) => ServiceStatus?.RunningTasks && Spec.Labels?.[stoppedLabel])
       .map(({ Spec }) => Spec.Name);
@@ -115,6 +117,7 @@ export class AttachedUp {
         const convergence = all.get(each.ID);
         if (running.has(each.ID)) return false;
         return (
+          // The last case is a `pre_start` step, which has ended before its service starts.
           !convergence?.Total || convergence.Reason === "stopped" || hasFinished(each, convergence) || isStep(each.Spec)
         );
       };
@@ -126,6 +129,7 @@ export class AttachedUp {
   async #poll(signal: AbortSignal): Promise<ReadonlySet<string>> {
     const { flags } = this.#call;
     const { containers, exits: all } = await this.#watcher.poll(signal);
+    // The runs of cron jobs and `pre_start` steps do not count as exits.
     const exits = all.filter(({ key, service }) => this.#keys.watched.includes(key) && isRepeatable(service));
     const isCause = ({ key, code, service }: Exit): boolean => {
       if (code !== 0 || flags["abort-on-container-failure"]) return code !== 0;
@@ -151,8 +155,6 @@ export class AttachedUp {
     return (await listMembers(name, this.#call.client)).filter(({ Spec }) => keys.includes(ownerKeyOf(Spec, services)));
   }
 }
-
-/** A `pre_start` step has ended before its service starts. */
 
 /** The services whose logs are shown, whose exits end the command, and which an abort stops. */
 function chooseKeys({ stack }: ReadProject, { flags, args }: UpCall) {

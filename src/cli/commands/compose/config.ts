@@ -47,6 +47,7 @@ function describeProject(call: ConfigCall): Promise<string> {
   );
   const keysIn: LoadOptions["chooseInputs"] = (services) =>
     flags.hash ? args : closureOf(args, (key) => services.get(key)?.dependencies);
+  // Chooses the services whose env files, secrets and configs are read: none, the selected ones, or by default all.
   const chooseInputs =
     list || flags.environment || flags["no-env-resolution"] ? () => [] : args.length > 0 ? keysIn : undefined;
   return loadWith(call, { skipsInterpolation: flags["no-interpolate"], targets: args, chooseInputs }, async (whole) => {

@@ -51,6 +51,7 @@ export async function findContainers(
   return [first, ...rest];
 }
 
+/** The containers of one key. With `index`, only that replica, and no container of `run`. */
 export function containersWith(all: readonly Container[], key: string, index: number | undefined): Container[] {
   const own = all.filter((each) => each.key === key);
   return index ? own.filter(({ number, service }) => number === index && !service.OneOffOf) : own;

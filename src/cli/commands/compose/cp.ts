@@ -30,6 +30,7 @@ export async function cp(call: CopyCall): Promise<void> {
     source.service
       ? download(files, source.path, target.path, call)
       : upload(files, source.path, target.path, call, check);
+  // Without a container, a temporary one stands in, so only a path in a volume or a bind mount keeps what is written.
   const copyUnstarted = ({ service }: Container) =>
     withUnstartedContainer(service, call, (files) => copy(files, (path) => requireMounted(service, path)));
   try {
@@ -61,6 +62,7 @@ async function findReplicas(
 }
 
 function parsePath(text = ""): { readonly service: string | undefined; readonly path: string } {
+  // `web:/data` names a service. A text that starts with a dot, or has a slash before its colon, is a local path.
   const [, service, path = text] = /^([^./:][^/:]*):(.*)$/s.exec(text) ?? [];
   if (path === "") throw new CliError("the source and the destination must not be empty");
   return { service, path: service && !path.startsWith("/") ? `/${path}` : path };

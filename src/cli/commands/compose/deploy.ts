@@ -25,10 +25,13 @@ export async function deployProject(
 ) {
   const { flags, args: targets, client } = call;
   const asked = requestOf(command, call);
+  // A deploy of only some services keeps the stack's present defaults, Compose's or Swarm's. It reads only the env
+  // files, secrets and configs of those services and their dependencies.
   const part = targets.length > 0 && {
     defaults: (name: string) => defaultsForPart(name, client),
     chooseInputs: ((services) => selectedKeys(asked, services) ?? []) satisfies LoadOptions["chooseInputs"],
   };
+  // If the files cannot be read, the stack's history gets a failed release.
   const project = await readForRelease(
     asked,
     (onName) => readProject(call, { targets, overrides, onName, ...part }),
@@ -39,6 +42,7 @@ export async function deployProject(
     prunes: flags["remove-orphans"] ?? project.isSet("COMPOSE_REMOVE_ORPHANS"),
     ignoresOrphans: project.isSet("COMPOSE_IGNORE_ORPHANS"),
   };
+  // With `--expires`, the stack is deployed as a preview, which is deleted after that time.
   const file = asPreview(await prepare(project), flags.expires);
   if (request.isDryRun) {
     const { plan, builds } = await makePlan(file, request, call);

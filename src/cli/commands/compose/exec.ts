@@ -15,7 +15,7 @@ export async function exec(call: ComposeCall<typeof execFlags>): Promise<number>
   const [key = "", ...words] = call.args;
   const command = await bodyOf(call, words);
   const project = await findProject(call);
-  // With only a project name, no file has been read yet.
+  // A bare `-e NAME` takes its value from the project's `.env`. With only a project name, no file has been read yet.
   const lookup =
     project.services || command.Env.every((entry) => entry.includes("="))
       ? undefined
@@ -64,5 +64,6 @@ function isFromShell(entry: string, { env }: Io): boolean {
 
 /** The variables whose value Docker Compose would unquote or shorten. */
 function namesWithDotenvSyntax(entries: readonly string[]): readonly string[] {
+  // For example, `A="x"`, `A=x # note`, or a value with a trailing space.
   return entries.flatMap((entry) => /^([^=]+)=(?:["']|.*\s(?:#|$))/.exec(entry)?.[1] ?? []);
 }

@@ -38,8 +38,10 @@ export async function pull(call: ComposeCall<typeof pullFlags>): Promise<void> {
     const report = (text: string) => (flags.quiet ? undefined : io.stderr.write(`${keyOf(spec)} ${text}\n`));
     const image = taggedImageOf(spec);
     const build = builds.find(({ images }) => images.includes(tagOf(spec)));
+    // A "build" of a tag is one digest of it. The project keeps its present one if the pull policy says so.
     const hasKeptBuild = keepsBuild(spec, pullPolicy, flags.policy) && currentBuildOf(spec, members, known);
     const isLeftToBuild = build && (build.isWanted || flags["ignore-buildable"]);
+    // A stored image is one that the managers keep, so no registry has it.
     const isSkipped = pullPolicy?.kind === "never" || hasKeptBuild || isStoredImage(image) || isLeftToBuild;
     const found = isSkipped ? undefined : await sources.lookUp(image);
     if (found && !found.fault) {
@@ -56,6 +58,8 @@ export async function pull(call: ComposeCall<typeof pullFlags>): Promise<void> {
       );
     return [];
   };
+  // A stand-in is a made-up service for the image behind a mount of the type `image`. Nothing is downloaded here: the
+  // project's record only notes each digest.
   const pulled = await Promise.all([...services, ...standInsOf(services)].map(pullOne));
   await changeRecord(name, { chosen: pulled.flat() }, call);
   if (failures.length > 0) throw new CliError([...new Set(failures)].join("\n"), flags["ignore-pull-failures"] ? 0 : 1);
@@ -95,6 +99,7 @@ export async function build(call: ComposeCall<typeof imageBuildFlags>): Promise<
     planned.length > 0
       ? await withBuiltImages(wanted, planned, { ...flags, quiet, namesImages: true }, { client, io })
       : wanted;
+  // A service is pinned if a build has decided its image.
   const chosen = services.flatMap(({ isPinned, spec }) => (isPinned ? spec : []));
   await changeRecord(stack.name, { chosen }, call);
   await pushAll(pushed, call);
@@ -119,6 +124,7 @@ export async function push(call: ComposeCall<typeof pushFlags>): Promise<void> {
   for (const { build: each, platforms } of planned)
     if (await extendsOwnImage(each, platforms[0] ?? "", call.io))
       throw new CliError(`cannot push ${each.key}, whose image has the name of its base: use 'compose build --push'`);
+  // A service outside this project may use the same name for another image, which must not be pushed as this build.
   const users = await otherUsersByTag(stack.name, call);
   for (const { key } of planned.map((each) => each.build)) {
     const image = stack.outline.services.get(key)?.builtImage ?? "";
@@ -156,6 +162,7 @@ export async function untagBuilds({ name, services }: Outline, call: ComposeCall
     if (names.length === 0 || !(call.args.length > 0 ? call.args.includes(key) : isActive)) continue;
     const docker = await openEngine(call);
     const [named, built] = await docker.find(names);
+    // The second name is Skep's own, and proves that the first one still belongs to this project's build.
     if (built && named?.id === built.id) await docker.output(["docker", "image", "rm", "--", ...names]);
   }
 }

@@ -27,12 +27,14 @@ export async function logs(call: LogsCall): Promise<number> {
   ];
   if (index) await findContainers(project, args[0] ?? "", { index, mayHaveExited: true }, client);
   const shown = new Map<string, Promise<boolean>>();
+  // Whether a line's task belongs to the replica of `--index`. The task may be deleted, so its slot counts too.
   const hasIndex = async (id: string, slot: string | undefined): Promise<boolean> =>
     (await listContainers(project, [], client)).some(
       ({ number, key, task, earlier }) =>
         number === index &&
         ([task, ...earlier].some(({ ID }) => ID === id) || (key === args[0] && slot === `${task.Slot ?? 0}`)),
     );
+  /** With `--follow`, adds the logs of services that are created later. It ends when no selected service is left. */
   async function addLater(signal: AbortSignal, add: (service: LogSource) => void, broken: AbortSignal): Promise<void> {
     for (let present: readonly LogSource[] = services; present.length > 0 && !broken.aborted;) {
       await io.sleep(exitPollMs, signal);

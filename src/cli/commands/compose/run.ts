@@ -39,6 +39,7 @@ export async function run(call: ComposeCall<typeof runFlags>): Promise<number> {
     call.io,
   );
   const body = { ...command, ...replaced, Env, ShareData: true, ...withFlags(service.spec, ports, call) };
+  // The leader borrows the user's registry logins while the task pulls its image.
   return withLoan(service.loan, call, (lending) => runTask(service, body, lending));
 }
 

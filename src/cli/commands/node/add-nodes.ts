@@ -32,6 +32,7 @@ export async function addNodes(urls: readonly string[], flags: AddFlags, context
   const releases = new Releases(flags.release, io, machineOf(client, io));
   const candidates = await onEachHost(machines, async (machine): Promise<Candidate> => {
     const plan = await planHost(machine, flags, releases);
+    // "none": the host's daemon already responds, so it may be in a swarm.
     return { ...plan, node: plan.daemon.step === "none" ? await memberOn(machine, flags, context) : undefined };
   });
   await checkVersions(candidates, context);

@@ -87,6 +87,7 @@ async function waitForServices(
   io.stdout.write(`${rotation.ID}\n`);
   if (!rotation.Changed) io.stderr.write(`${kind} ${name} already has this content\n`);
   if (detach) return [];
+  // The backups must learn that the old value is revoked, or a restore would bring it back unnoticed.
   if (kind === "secret") await awaitSavedRevocation({ client, io });
   const failures: string[] = [];
   let isInterrupted = false;
@@ -110,6 +111,7 @@ async function waitForServices(
   } finally {
     forget();
   }
+  // A service that still uses an older version has rolled its update back.
   const old = (await fetchVersions(kind, rotation.ID, client)).slice(1);
   const behind = old.flatMap((version) =>
     version.Services.map((user) => `${user}: rolled back to version ${version.Number}`),

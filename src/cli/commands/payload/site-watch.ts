@@ -51,7 +51,7 @@ export async function watchSites(
   });
 }
 
-/** A swarm must stay usable while a host is off, so `unconfirmed` is not a failure. */
+/** `unconfirmed` means that a node has not confirmed the route. That is no failure, because a host may just be off. */
 function isFailing({ State, Fault }: SiteRoute): boolean {
   const isBroken = State === "failed" || State === "degraded";
   return isBroken && Fault?.Kind !== "unconfirmed";

@@ -75,6 +75,7 @@ export const rollback = verb({
     // The target is chosen before the wait. Otherwise two users who roll back together would go back by two releases.
     const start = (isUnconfirmed: boolean) =>
       whenUnlocked(stack, () => ask("rollback", plan.To, isUnconfirmed), timeoutMs, io);
+    // Unless the user has chosen or confirmed the target, the leader only undoes a failed release, and otherwise asks.
     const started = await start(flags.to === undefined && !flags.yes && !flags.data).catch(async (error: unknown) => {
       if (!hasCode(error, "needs-confirmation") || !io.stdin.isTerminal || !io.stderr.isTerminal) throw error;
       // The stack may have changed during the wait, so the user sees a new plan.
@@ -84,6 +85,7 @@ export const rollback = verb({
       throw new CliError("Nothing was changed.");
     });
     printRollback(stack, started, io);
+    // A held stack rejects automatic deploys.
     if (started.Holds) io.stdout.write(`Stack ${stack} is now held. ${holdText}\n`);
     if (started.Release === undefined) {
       for (const line of await stateLines(stack, { client, io })) io.stdout.write(`${line}\n`);
@@ -115,6 +117,7 @@ async function printUndo(stack: string, release: number, { client, io }: Command
   const points = Releases.find((each) => each.Number === release)?.RestorePoints ?? [];
   for (const { Volume, Copy } of points) if (Copy) io.stdout.write(`The replaced data of ${Volume} is in ${Copy}.\n`);
   // An earlier try may have replaced some of the volumes.
+  // So the undo goes to the newest earlier release that is not an unfinished rollback.
   const undone = Releases.find((each) => each.Number < release && !(each.RollbackTo && each.Result !== "converged"));
   if (undone) io.stdout.write(`To undo this, run: skep stack rollback --data --to ${undone.Number} ${stack}\n`);
 }

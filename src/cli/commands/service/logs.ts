@@ -92,6 +92,7 @@ export function isSearch({ grep, until, failed }: Query): boolean {
 
 /** Warns of a text that looks like a regular expression, because an empty result would mislead its author. */
 export function warnOfPatterns({ grep = [] }: LogFlags, { stderr }: Io): void {
+  // For example, `a|b`, `.*`, `\d`, `^a`, `a$` or `[a-z]`.
   if (grep.some((each) => /\S\|\S|\.[*+]|\\[.bdsw]|^\^|.\$$|\[\w-\w/.test(each)))
     stderr.write("WARNING: --grep takes plain text, not a regular expression. Repeat --grep for alternatives.\n");
 }

@@ -50,6 +50,7 @@ export const portForward = verb({
 });
 
 export function parsePorts(text: string): Omit<Forward, "target"> {
+  // `80`, `8080:80`, or `:80` for any free local port.
   const [, first, second] = /^(?:(\d{0,5}):)?(\d{1,5})(?:\/tcp)?$/.exec(text) ?? [];
   const local = Number(first ?? second);
   const port = Number(second);
@@ -73,6 +74,7 @@ async function listen(forward: Forward, { client, io }: CommandContext, signal: 
       over.abort();
     };
     socket.on("error", () => over.abort());
+    // An interrupt destroys the socket. The end of the connection removes that listener again.
     onAbort(
       over.signal,
       onAbort(signal, () => socket.destroy(new Error("interrupted"))),
@@ -96,12 +98,14 @@ async function listen(forward: Forward, { client, io }: CommandContext, signal: 
 async function carry(socket: Socket, forward: Forward, client: Client, fail: (error: unknown) => void): Promise<void> {
   const { target, port } = forward;
   const connect = () => client.post<NewExec>(`/skep/v1/services/${segment(target)}/connect`, { query: { port } });
+  // The leader forgets a forward after a while, and a new leader never knew it. It is then opened again.
   const exec = await connect().catch((error: unknown) =>
     isNotFound(error) ? open(forward, client).then(connect) : Promise.reject(error),
   );
   const { body } = await client.stream(`${execPath(exec)}/start`, { isEndless: true }, "POST");
   // An unknown exec has ended, and its output says how.
   sendInput(exec, gathered(socket), client).catch((error: unknown) => isNotFound(error) || fail(error));
+  // In a forward, a frame of stderr means that the task has closed its side, and the exit code 0 a clean end.
   let isReset = true;
   for await (const { kind, payload } of rawFrames(body)) {
     if (kind === frameKinds.failure) throw new CliError(Buffer.from(payload).toString());

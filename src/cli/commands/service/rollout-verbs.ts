@@ -38,6 +38,7 @@ function continuing(action: "promote" | "resume", about: string) {
       const { ID: id, Spec, UpdateStatus } = await send(action, name, { client, io });
       if (flags.detach === true) return undefined;
       const isUpdate = !UpdateStatus?.State?.startsWith("rollback");
+      // A site rolls back by Skep's default, and not by the user's choice, so such a rollback fails the command.
       const onRollback = isUpdate && rollsBackUnasked(Spec) ? "fail" : asked;
       return waitOnService({ id, name, quiet: flags.quiet ?? false, onRollback }, { client, io });
     },

@@ -31,7 +31,7 @@ interface CreatedRun {
   readonly path: string;
   readonly hasInput: boolean;
   readonly hasTty: boolean;
-  /** Whether the command has data that it cannot change. */
+  /** Whether the command may write to anonymous volumes that its service does not get, which then needs a warning. */
   readonly mayDiscard?: boolean;
   /** The session ends once the command has started. */
   readonly detaches?: boolean | undefined;
@@ -103,6 +103,7 @@ export class RunSession {
     return (this.#removal ??= this.#context.client.delete(this.#run.path).catch(ignoreCliError));
   }
 
+  /** Gets the run's status, and renews its lease. The leader removes a run whose client has gone silent. */
   #renew(): Promise<RunStatus> {
     const { client, io } = this.#context;
     const { signal } = this.#over;
@@ -211,6 +212,7 @@ export class RunSession {
       if (ExitCode !== undefined) return ExitCode;
       if (State === "failed") throw new CliError(Message);
       try {
+        // Only a terminal gets its input back. Piped input cannot continue after a gap.
         return await this.#attach(hasInput && hasTty);
       } catch (error) {
         if (error instanceof ExecInterrupted) sinceMs = io.monotonic();

@@ -230,6 +230,7 @@ function updatedLists(spec: ContainerSpec, flags: UpdateValues): Partial<Contain
   const edited = record(spec.Labels, "container-label");
   const labels = nonEmpty(withLabelFlags((edited === undefined ? spec.Labels : edited) ?? {}, flags, "container"));
   return definedFields({
+    // If no label is left, those that the spec had are cleared.
     Labels: labels ?? (spec.Labels ? null : edited),
     Env: edit(flags["env-add"] ?? flags["env-rm"], () =>
       changedEnv(spec.Env ?? [], flags["env-add"] ?? [], flags["env-rm"] ?? []),

@@ -43,7 +43,7 @@ function labelsOf(routes: readonly SiteRoute[]): ReadonlyMap<string, string> {
   );
 }
 
-/** The table has the column of guards only if a route has a guard. */
+/** A guard is what keeps clients out of a route, such as a password. The column appears only if a route has one. */
 function listing(nowMs: number, hasGuards: boolean): Listing<SiteRoute> {
   return {
     typeName: "*site.siteContext",
@@ -80,7 +80,7 @@ function listing(nowMs: number, hasGuards: boolean): Listing<SiteRoute> {
   };
 }
 
-/** Names the route to which a guard belongs, unless that is this route. */
+/** `password` is the route's own, `password of R` comes from the route R, and `password on R` covers only that part. */
 function guardsText({
   Name,
   Path,

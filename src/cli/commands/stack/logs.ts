@@ -80,6 +80,7 @@ export async function printLogs(
   style: LogStyle = {},
 ): Promise<number> {
   warnOfPatterns(flags, io);
+  // Nodes retain the lines of removed containers. Only an explicit `--since` of the user asks for those.
   const retained = flags.since === undefined || style.isAttached ? "false" : undefined;
   const query = { ...logQuery({ ...flags, timestamps: true }, io.now()), ...(style.during && { retained }) };
   const windowMs = flags.follow ? followWindowMs : isSearch(query) ? searchWindowMs : historyWindowMs;
@@ -106,7 +107,7 @@ export async function printLogs(
       }
     };
     const readings = services.map((service) => read(service));
-    // The earlier services of a new one's name have been printed already.
+    // A service that is added later may replace one of the same name, whose lines have been printed already.
     const onlyNew = { ...call, query: { ...query, retained: "false" } };
     const adding = style.during?.(signal, (service) => void readings.push(read(service, onlyNew)), broken.signal);
     void Promise.allSettled([adding]).then(() => {

@@ -54,6 +54,7 @@ function rotationProgress(swarm: Swarm, nodes: readonly Node[]): string | undefi
   return late.length > 0 ? `${count}, waiting for ${nodeNamesText(late)}` : count;
 }
 
+/** The steps, in order: all nodes trust the new root, they get certificates from it, and they drop the old root. */
 function rotationStep({ RootRotationInProgress, TLSInfo: wanted }: Swarm): {
   readonly name: string;
   readonly isDone: (node: Node) => boolean;

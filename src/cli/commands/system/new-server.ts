@@ -2,7 +2,7 @@
 //
 // 1. The old server must be off, because the new one takes over its backups. Nothing is changed before that is settled.
 // 2. The host gets Docker Engine and Skep, and then the swarm's state.
-// 3. It becomes the saved host, so that the advice of a later failure reaches it.
+// 3. It becomes the saved host, which the CLI uses by default, so that the advice of a later failure reaches it.
 // 4. The data is restored, unless the swarm has other nodes: they may have survived, with newer data.
 
 import type { BackupList, Info, Node, RestoredSwarm } from "../../../docker/index.ts";
@@ -69,6 +69,7 @@ export async function restoreOnNewServer(url: string, restore: Restore, io: Io):
   const isMember = async () => (await settledMembership(machine, io)).LocalNodeState !== "inactive";
   await prepareFirstManager(machine, request, { flags, isMember }, io);
   const { advertised, forSites } = await findAddress(machine, request, io);
+  // If the host already manages a swarm with this backup target, an earlier run has restored the state.
   const earlier = !isDrill && (await settledMembership(machine, io)).ControlAvailable && (await backupsOf(client));
   const isContinued = earlier && earlier.Target === target;
   const restored = isContinued
@@ -125,5 +126,6 @@ async function backupsOfSavedHost(url: string, io: Io) {
 }
 
 function backupsOf(client: Client): Promise<BackupList> {
+  // No volume has the name "-", so the response has only the target and its state.
   return client.get<BackupList>("/skep/v1/backups", { query: { names: "-" } });
 }

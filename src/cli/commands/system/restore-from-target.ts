@@ -27,7 +27,7 @@ export interface TargetOptions {
   readonly query: Query;
 }
 
-/** A file of that name wins. */
+/** Whether the argument is a backup target: an address such as `s3:…`, or a directory. A file of that name wins. */
 export async function isBackupTarget(text: string, io: Io): Promise<boolean> {
   if (!(await io.exists(text))) return /^(s3|sftp|rest|local):/.test(text);
   return io.exists(`${text}/.`);
@@ -84,7 +84,7 @@ export function nextStepsText(restored: RestoredSwarm, target: TargetOptions, no
   );
 }
 
-/** Reports a mark that is missing, or a target that was not taken over. */
+/** Reports that the original swarm could not be marked as replaced, or that its backup target was not taken over. */
 export function checkReplaced({ ReplaceError, ResumeError }: RestoredSwarm, isRequired: boolean, io: Io): void {
   if ((ReplaceError ?? ResumeError) === undefined) return;
   const text =

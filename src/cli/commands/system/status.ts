@@ -41,6 +41,7 @@ export function statusText(status: SystemStatus, nowMs: number): string {
   const distinct = withoutParts(Problems);
   const shown = distinct.slice(0, problemsShown);
   const more = distinct.length + ProblemsLeftOut - shown.length;
+  // The node's own warnings are left out if they repeat a problem that is shown, or that another problem sums up.
   const covered = Problems.filter((each) => shown.includes(each) || !distinct.includes(each));
   const own = status.Warnings.filter((each) => !repeatsProblem(each, covered));
   // On a replaced manager, `backup init` would take the target from the live swarm.

@@ -44,6 +44,7 @@ export async function applyPlan(
   if (objects.length > 0 || volumes) await removeStack(stack, objects, false, context);
   if (volumes) await removeVolumes(stack, context, volumes.only);
   if (waiting === undefined) return { hasConverged: false, payloadIds };
+  // It removes the old services whose HTTP routes pass to new ones, each at the right moment of the deploy.
   const predecessors = new Predecessors(plan, context);
   const deployment = new Deployment(
     {
@@ -67,10 +68,12 @@ export async function applyPlan(
 }
 
 async function removeServices(plan: ProjectPlan, context: CommandContext): Promise<void> {
+  // A service with a `succession` hands its routes to others, so `Predecessors` removes it later.
   const first = operationsOf(plan, "remove service").filter(({ succession }) => !succession);
   for (const [wave, services] of Map.groupBy(first, ({ wave }) => wave)) {
     const objects = services.map(({ name, id }) => ({ kind: "service", name, id }));
     await removeAll(objects, context, wave === undefined ? {} : { releaseVolumes: true });
+    // The tasks of a wave must have stopped before the next wave is removed.
     if (wave === undefined) continue;
     const stopped = untilStopped(plan.name, context, ({ ServiceID }) => services.some(({ id }) => id === ServiceID));
     await withSlowNotice(`the tasks of ${plan.name} to stop`, stopped, context.io);

@@ -93,7 +93,9 @@ export class Deployment<Change extends DeployedChange> {
   readonly #options: DeploymentOptions<Change>;
   readonly #context: CommandContext;
   readonly #members: ReadonlyMap<string, Member<Change>>;
+  /** By service: the services that take over its HTTP routes. */
   readonly #successors: ReadonlyMap<string, readonly string[]>;
+  /** The services that are sent after all others, such as the one in which this command runs. */
   readonly #last: ReadonlySet<string>;
   readonly #lines: ServiceLines;
   readonly #view: ProgressView;
@@ -259,6 +261,7 @@ export class Deployment<Change extends DeployedChange> {
       .flatMap(({ change }) => change.dependencies)
       .find(({ service, condition, isRequired }) => {
         const { change, convergence, wasClean } = this.#members.get(service) ?? {};
+        // `stoppedLabel` marks a service whose file has no `restart`.
         const hasExited = wasClean && isExitError(convergence?.Error) && change?.spec.Labels?.[stoppedLabel];
         return hasExited && isRequired && condition === "service_healthy";
       })?.service;
@@ -287,7 +290,7 @@ export class Deployment<Change extends DeployedChange> {
     ];
   }
 
-  /** The dependencies whose gate has this state. */
+  /** The dependencies that hold the service back ("closed"), or that it starts without although they are not ready. */
   #dependenciesAt(
     { action, dependencies, present, goal = "running" }: DeployedChange,
     gate: "closed" | "waived",
@@ -295,8 +298,10 @@ export class Deployment<Change extends DeployedChange> {
     if (action === "keep" && !present?.Stopped && goal === "running") return [];
     return dependencies.flatMap((dependency) => {
       const other = this.#members.get(dependency.service);
+      // A sidecar needs its owner only to be sent, because the owner may not get ready without the sidecar.
       if (dependency.isOwner) return other && !other.sent && gate === "closed" ? [dependency.service] : [];
       if (this.#last.has(dependency.service)) return [];
+      // A dependency without a health check must first run for a moment, so that an immediate crash is noticed.
       if (other && this.#options.failsWithDependency && dependency.condition === "service_healthy" && isUnproven(other))
         return gate === "closed" ? [dependency.service] : [];
       return other && dependencyGate(dependency, other.convergence) === gate ? [dependency.service] : [];
@@ -312,6 +317,7 @@ export class Deployment<Change extends DeployedChange> {
       if (sent === undefined) continue;
       const convergence = convergences.get(sent.id);
       if (convergence === undefined) throw new CliError(`service ${change.name} was removed during the deploy`);
+      // A service that is to stay stopped, or only serves a one-off task, counts as done.
       if (!isAwaited(change)) {
         member.convergence = { ...convergence, State: "converged", Sites: [] };
         continue;
@@ -374,7 +380,7 @@ export class Deployment<Change extends DeployedChange> {
     return isStalled ? `made no progress for ${humanDuration(idleMs)}` : undefined;
   }
 
-  /** Each retry of such an owner starts a new sidecar task, which does not count as progress. */
+  /** Whether this is the sidecar of a failing service. Each retry restarts the sidecar, which is no progress. */
   #hasFailingOwner({ dependencies }: DeployedChange): boolean {
     return dependencies.some(({ service, isOwner }) => {
       const owner = isOwner ? this.#members.get(service) : undefined;

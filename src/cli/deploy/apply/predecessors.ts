@@ -7,6 +7,10 @@ import { wholeSpecPrefix } from "../decide/specs.ts";
 import { removeAll } from "./removal.ts";
 import { sendService } from "./send.ts";
 
+/**
+ * An orphan, which is a service that has left the Compose file. Its `successors` take over its HTTP routes, and its
+ * `rivals` must not be sent while it exists, as when they need the same volume or port.
+ */
 interface Predecessor extends Succession {
   readonly kind: "service";
   readonly name: string;

@@ -83,6 +83,7 @@ export function untilServicesStop(stack: string, ids: readonly string[], context
   return withSlowNotice(`the tasks of ${stack} to stop`, stopped, context.io);
 }
 
+/** Whether the task has a node and has not ended. A progress of 1 is the state "running". */
 export function mayRun({ Status: { State } }: Task): boolean {
   return stateProgress(State) >= stateProgress("assigned") && stateProgress(State) <= 1;
 }

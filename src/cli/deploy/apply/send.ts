@@ -37,7 +37,8 @@ export async function sendService(
       ...(change.renewsVolumes ? { renewVolumes: true } : isRestart(change) && { restart: true }),
     },
   };
-  // Only the plan knows the services that the deploy has not sent yet.
+  // Only the plan knows the services that the deploy has not sent yet, and one of them may be a Traefik proxy. So the
+  // daemon's hint that nothing reads the Traefik labels is premature unless the plan has it too.
   const isEarly = (text: string): boolean => text.startsWith(traefikHintPhrase) && !change.plan.Warnings.includes(text);
   const planned = (phrase: string) => change.plan.Warnings.filter((text) => text.startsWith(phrase));
   const isSaid = (text: string): boolean =>
@@ -47,6 +48,7 @@ export async function sendService(
     for (const text of new Set([...planned(traefikLossPhrase), ...(Warnings ?? [])]))
       if (!isSaid(text) && !isEarly(text)) io.stderr.write(`${text}\n`);
   };
+  // "keep": the spec is unchanged. A goal other than "running" means that the deploy does not start the service.
   if (present && change.goal !== "running" && action === "keep") return present.ID;
   if (present?.Stopped && action === "keep") {
     // An update would run a completed job again.
@@ -54,6 +56,7 @@ export async function sendService(
     await client.post(stackPath(present.Spec.Labels?.[stackLabel] ?? "", "start"), { body: { Services: [name] } });
     return present.ID;
   }
+  // Containers that `docker stop` has stopped are started again, unless the update replaces them anyway.
   const keepsTasks = action === "keep" || !change.plan.Rollout;
   if (present && change.hasStoppedContainers && change.goal === "running" && keepsTasks) {
     io.stdout.write(`Starting service ${name}\n`);
@@ -71,6 +74,7 @@ export async function sendService(
     warn(await withErrorOrigin(change, updateService(present.ID, request, client, change.isScaledManually)));
     return present.ID;
   }
+  // The action is "replace": an update cannot make this change, such as from a service to a job.
   if (present) {
     io.stdout.write(`Removing service ${name}\n`);
     await client.delete(`/services/${present.ID}`);
@@ -84,6 +88,7 @@ export async function sendService(
   return answer.ID;
 }
 
+/** Whether the update forces new tasks that may keep their containers, unlike those of `--force-recreate`. */
 function isRestart({ spec, present, causes }: ServiceOperation): boolean {
   const isForced = present !== undefined && present.Spec.TaskTemplate.ForceUpdate !== spec.TaskTemplate.ForceUpdate;
   return isForced && !recreates(causes);

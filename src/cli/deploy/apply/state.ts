@@ -38,6 +38,7 @@ export async function applyStart(plan: StartPlan, request: StartRequest, context
     const waiting = { suffices, timeoutMs, isQuiet, detaches: false, isIncomplete: plan.failures.length > 0 };
     return new Deployment({ ...waiting, stack, changes, verb, send }, context).run();
   };
+  // `held`: the services whose containers `docker stop` has stopped.
   await allInOrder(
     plan.held.map((service) => {
       if (!service.Stopped) io.stdout.write(`Starting service ${objectName(service)}\n`);
@@ -46,6 +47,7 @@ export async function applyStart(plan: StartPlan, request: StartRequest, context
   );
   if (plan.operations.length > 0 || (request.command === "stack" && plan.failures.length === 0))
     await run(plan.operations);
+  // Services that have left the file but share its data start last and alone, so that the leader can refuse each.
   for (const orphan of plan.orphans) {
     try {
       await changeStack("start", stack, [orphan.name], context);
@@ -66,6 +68,7 @@ async function sendOperation(
   context: CommandContext,
 ): Promise<string> {
   const { client, io } = context;
+  // "keep" only ends a stop. "update" restarts the service, or runs a job again.
   if (action === "keep" && !present.Stopped) {
     // The leader ends the pause if the tasks have recovered by themselves.
     if (verb === "start" && present.UpdateStatus?.State?.endsWith("paused"))
@@ -78,7 +81,7 @@ async function sendOperation(
     io.stdout.write(line);
     return present.ID;
   }
-  // The update also ends the stop, and a step must not run twice.
+  // A `pre_start` step gets no separate start: its update also ends the stop, and it must not run twice.
   const isRetry = action === "update" && precededBy(spec) !== undefined;
   if (present.Stopped && !isRetry) await changeStack("start", stack, [name], context);
   io.stdout.write(line);

@@ -29,6 +29,8 @@ export function defer(
   present: ServiceSpec,
   hasSameSettings: boolean,
 ): { readonly spec: ServiceSpec; readonly deferred: Deferred } {
+  // Only a `pre_start` step has `precedes`. Any other service defers only the first appearance of `originsLabel`,
+  // which notes the ports and the site that it publishes for its sidecars.
   const names = precedes ? placementLabels : present.Labels?.[originsLabel] === undefined ? [originsLabel] : [];
   const deferred = partsOf(spec, names, precedes !== undefined && hasSameSettings);
   return { spec: withDeferred(spec, partsOf(present, names, deferred.container !== undefined)), deferred };

@@ -72,9 +72,12 @@ const trialNameLength = 57;
 
 export function draftChange(candidate: Candidate, facts: DraftFacts): Draft {
   const { present, name } = candidate;
+  // A service that only "receives" is not deployed itself. It takes only keys that are moved to it from another one.
   const isWhole = candidate.role !== "receive";
   const restarts = isWhole ? restartCauses(candidate, facts) : [];
   const spec = restarts.length > 0 ? withForceUpdate(candidate.spec) : candidate.spec;
+  // The dry run, or *trial*, comes before any change, so it leaves out what the deploy has yet to provide, such as a
+  // new secret. `pending` lists those parts in words.
   const sites = siteTrial(spec, present?.Spec, facts.resources, facts.freed);
   const { trial: dryRun, pending: lacking } = dryRunSpec({ ...spec, Labels: sites.labels }, facts);
   const pending = [...lacking, ...sites.pending];
@@ -95,6 +98,7 @@ export function draftChange(candidate: Candidate, facts: DraftFacts): Draft {
   // A forced update stands in for the parts that the trial lacks. A site's own secret replaces no task.
   const isForced = lacking.length > 0 || sites.after.length > 0;
   const request = { Service: present.ID, Spec: isForced ? withForceUpdate(dryRun) : dryRun, ...final };
+  // A user has scaled the service manually, and this deploy ends that.
   const isRescaled = manualScaleOf(candidate, facts.request.flags.auto !== undefined)?.isKept === false;
   const own = [
     ...(isRescaled ? ["its replicas follow the file again"] : []),
@@ -117,6 +121,7 @@ export function withPlan(drafted: Draft, answer: Plan): Trial {
   const plan = withoutTrialSites(answer, sites);
   if (draft.action === "create") return { ...draft, plan };
   if (draft.action === "replace") return { ...draft, plan: { ...plan, Name: draft.name } };
+  // A forced update is never a change of its own. Its reasons are in `causes`.
   const Changes = plan.Changes.filter(({ Field }) => Field !== "TaskTemplate.ForceUpdate");
   return {
     ...draft,
@@ -230,6 +235,7 @@ function stateCauses(service: Service, { auth }: Candidate, facts: DraftFacts): 
     return RunningTasks === 0 && CompletedTasks < total ? ["the job has not completed"] : [];
   }
   if (facts.convergences.get(service.ID)?.Outcome === "completed") return [];
+  // An update that waits for the promotion of its canaries, or that a user has paused, stays paused.
   const isDeliberate = UpdateStatus?.Canary !== undefined || UpdateStatus?.PausedByUser;
   if (UpdateStatus?.State?.endsWith("paused") && !isDeliberate) return ["the last update is paused"];
   const isRestarting = !isDeliberate && !isJob(Spec) && facts.convergences.get(service.ID)?.Reason === "restarting";

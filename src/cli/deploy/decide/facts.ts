@@ -59,6 +59,7 @@ export interface Resources {
 }
 
 export interface PayloadChange extends StackPayload {
+  /** "rotate" gives a secret or config new content, and "relabel" only new labels. */
   readonly action: "create" | "rotate" | "relabel";
   /** The services that get the new version with their own update, so that they roll once. */
   readonly except: readonly string[];
@@ -73,8 +74,10 @@ export interface PayloadChange extends StackPayload {
 /** A service with its final image and mounts. */
 export interface Candidate extends StackService, ChosenImage {
   readonly role: Exclude<Role, "leave">;
+  /** The service as it is in the swarm. Undefined: it is new. */
   readonly present: Service | undefined;
   /** The X-Registry-Auth header. Secret. */
   readonly auth: string | undefined;
+  /** Changes of bookkeeping labels, which are sent only together with a real change. */
   readonly deferred?: Deferred | undefined;
 }

@@ -40,6 +40,7 @@ export function withDataNodes(
   if (!followsData(selection, request)) return services;
   const present = new Map(members.map(({ Spec }) => [Spec.Name, Spec]));
   const nodes = new Map(volumes.Volumes.map((volume) => [volume.Name, nodeOf(volume)]));
+  // By group: its first service whose data is on a known node.
   const holders = new Map<string | undefined, ExpectedMember>();
   const all = selection.file.services;
   const candidates = [
@@ -55,14 +56,17 @@ export function withDataNodes(
     // An existing service keeps its entry, so that its spec does not change.
     const holder = current ? expectedOf(current).find(({ dataNode }) => dataNode) : holders.get(group);
     if (holder === undefined) return service;
+    // The label tells the scheduler which members will follow, so that the first one picks a node that suits them all.
     const Labels = { ...spec.Labels, [expectedMembersLabel]: JSON.stringify([holder, ...expectedOf(spec)]) };
     return { ...service, spec: { ...spec, Labels } };
   });
 }
 
+/** The added entry only names the node, and reserves nothing. */
 const noNeeds = { isSidecar: false, cpus: 0, memory: 0, constraints: [], allowances: [] };
 const expectedOf = ({ Labels }: ServiceSpec) => parseExpectedMembers(Labels?.[expectedMembersLabel]);
 
+/** The volume's home, which is the node with its current data, or else the only node that has the volume. */
 function nodeOf({ Home, Copies }: SwarmVolume): string | undefined {
   const local = Copies.filter(({ Role }) => Role === "local");
   return Home?.ID ?? (local.length === 1 ? local[0]?.Node.ID : undefined);

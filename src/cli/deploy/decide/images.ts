@@ -17,6 +17,7 @@ export function missingImagesError(changes: readonly Trial[], canDetach: boolean
 }
 
 export function missingImageLines(changes: readonly Trial[]): readonly string[] {
+  // A `pre_start` step that shares its service's image would repeat that service's line.
   return changes.flatMap(({ origin, missingImage, precedes, action }) =>
     missingImage && !precedes?.sharesImage && action !== "keep" ? `${origin}: ${missingImage}` : [],
   );
@@ -25,13 +26,15 @@ export function missingImageLines(changes: readonly Trial[]): readonly string[] 
 /** Names the services with data that restart although their file has not changed. */
 export function newDigestWarnings(changes: readonly Trial[]): readonly string[] {
   return changes.flatMap(({ name, spec, present, plan, pullPolicy, isPinned }) => {
+    // No warning is due if the user has set a pull policy, a build has chosen the image, or no task is replaced.
     if (pullPolicy || isPinned || !present || !plan.Rollout || imageOf(spec) === imageOf(present.Spec)) return [];
     const tag = spec.Labels?.[stackImageLabel] ?? "";
+    // The tag is the same, and only the digest that the registry gave for it has changed.
     const isByLookUp = !hasDigest(tag) && namesImage(present.Spec, imageOf(spec).split("@")[0] ?? "");
-    const isAlone =
+    const isOnlyChange =
       plan.Changes.every(({ Field }) => !Field.startsWith("TaskTemplate.") || /\.(Image|Platforms)$/.test(Field)) &&
       spec.TaskTemplate.ForceUpdate === present.Spec.TaskTemplate.ForceUpdate;
-    if (!isByLookUp || !isAlone || !hasData(present.Spec)) return [];
+    if (!isByLookUp || !isOnlyChange || !hasData(present.Spec)) return [];
     // Without a digest, nobody knows which build the tasks run.
     const cause = hasDigest(imageOf(present.Spec))
       ? `the registry has a new build of ${tag}`
