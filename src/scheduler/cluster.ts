@@ -68,7 +68,10 @@ export class ClusterState {
   reasonsAreStale = false;
   /** Tasks whose placement is being written and not committed yet. */
   readonly inFlight = new Set<string>();
-  /** Only `sync` puts them on the nodes, so a plan sees the capacity that tasks really take. */
+  /**
+   * Capacity that is kept free for slots whose data ties them to a node. It counts against the nodes only after
+   * `reservations.sync`, which a dry run never calls, so a dry run sees what the tasks really take.
+   */
   reservations: Reservations;
   readonly #view: View;
   #rules: RuleIndex;
@@ -77,6 +80,7 @@ export class ClusterState {
   readonly #requirements = new Map<string, Requirements>();
   /** The services whose tasks may have to run with others. */
   readonly #grouped = new Set<string>();
+  /** The same requirements by their content, so that revisions with equal needs share one object. */
   readonly #interned = new Map<string, Requirements>();
   /** During a rebuild: tasks whose failure was counted already, since a rebuild may meet a task twice. */
   #failed: Set<string> | undefined;
@@ -153,6 +157,7 @@ export class ClusterState {
     this.preassigned.delete(taskId);
   }
 
+  /** What the task shares with the other pending tasks of its revision. This is not a group of services. */
   groupOf(task: Task): Group {
     const plain = this.#requirementsOf(task);
     const needs = this.#rules.apply(plain.needs, task.serviceId, this.nodes.census);
@@ -227,7 +232,10 @@ export class ClusterState {
     if (!isKnown) for (const task of this.#view.table("task").by("node", id)) this.#syncTask(task.id);
   }
 
-  /** The nodes that the task should go to if they take it; undefined: it has no such preference. */
+  /**
+   * The nodes to try first if one of the task's overlay networks has no free address: those that already have their own
+   * address in it. Undefined: no network is full.
+   */
   preferredNodes(taskId: string): ReadonlySet<NodeInfo> | undefined {
     const nodeIds = nodesInFullNetworks(this.#view, taskId);
     return nodeIds && new Set([...nodeIds].flatMap((id) => this.nodes.get(id) ?? []));
@@ -239,9 +247,10 @@ export class ClusterState {
     if (row === undefined && previous !== undefined) this.reservations.noteRemoved(previous);
     this.#syncTask(id);
     const { serviceId = "" } = row ?? previous ?? {};
-    const hasMoved = row?.status?.state !== previous?.status?.state || row?.desiredState !== previous?.desiredState;
-    if (hasMoved && this.#grouped.has(serviceId)) this.localDataQueue.wake(tasksKey(serviceId));
-    // Whether the slot's serving task gives way depends on its delayed replacement, although its own row is unchanged.
+    const hasNewState = row?.status?.state !== previous?.status?.state || row?.desiredState !== previous?.desiredState;
+    if (hasNewState && this.#grouped.has(serviceId)) this.localDataQueue.wake(tasksKey(serviceId));
+    // In a stop-first update, the old task *gives way*: it stops once its replacement, whose desired state is READY, is
+    // prepared. So a change of the replacement changes how the old task counts, although its own row is unchanged.
     const delayed = [row, previous].find((task) => task?.desiredState === TaskState.READY);
     const old = delayed && servingTaskBeside(this.#view, delayed);
     if (old) this.#syncPlacement(old.id, old);
@@ -283,13 +292,15 @@ export class ClusterState {
     }
   }
 
-  /** A revision gets local mounts later if its service keeps a volume. */
+  /** Reads the spec again, because a cached revision gains a mount when its service retains an anonymous volume. */
   #hasData(task: Task): boolean {
     return this.#requirementsOf(task).hasLocalMounts || hasLocalMounts(taskSpecOf(this.#view, task));
   }
 
   #addWaiting(task: Task): void {
     if (
+      // Each of these can tie the task to a node: a local mount, an earlier container that it takes over, another
+      // task's anonymous volumes, or a group of services.
       this.#hasData(task) ||
       task.identity?.containerId ||
       mayFollowUnnamed(this.#view, task) ||
@@ -339,7 +350,7 @@ export class ClusterState {
     const known = this.#requirements.get(key);
     if (known !== undefined) return known;
     const spec = taskSpecOf(this.#view, task);
-    // A slot may require a node even without mounts, so it takes the same path.
+    // A service that is being migrated from Docker may require a node even without mounts, so it takes the same path.
     const hasHomes = hasLocalMounts(spec) || hasStaging(this.#view.table("service").get(task.serviceId));
     const requirements = this.#intern(needsWithNetworks(this.#view, spec, task.networkIds), hasHomes);
     this.#requirements.set(key, requirements);

@@ -52,7 +52,7 @@ export function placementRequest(
   };
 }
 
-/** The group of a service's new tasks. Its rules follow the changes of `nodes`. */
+/** The needs and filters of a service's next tasks. Its affinity rules see later changes of `nodes`. */
 export function groupOfService(view: View, service: Service, nodes: NodeSet): Group {
   const spec = specOf(view, service);
   const own = placementRequest(view, service.id, spec, networkIdsOf(view, spec), nodes.census);
@@ -69,7 +69,10 @@ function ownRequestOf(view: View, task: Task): PlacementRequest {
   return besideOwnSlot(view, placementRequest(view, task.serviceId, taskSpecOf(view, task), task.networkIds), task);
 }
 
-/** Adds the node of the slot's owner or of its group's data, or else the members that must fit too. */
+/**
+ * Adds the needs of a service that must share a node with others. A sidecar requires the node of its owner's task, and
+ * a group with a volume requires that volume's node. Otherwise the node must fit the other members too.
+ */
 export function withGroup(
   view: View,
   request: PlacementRequest,
@@ -137,6 +140,7 @@ export function dataWaitOf(view: View, task: Task, nodes: NodeSet, nowMs: number
     nowMs,
     isPlan: true,
   });
+  // The cause `group` means that no node fits the task's group of services, which has nothing to do with data.
   return decision.kind === "wait" && decision.wait.cause !== "group" ? decision.wait : undefined;
 }
 
@@ -160,7 +164,10 @@ export type PlannedPlacement =
   | {
       readonly taskId: string;
       readonly nodeId: string;
-      /** Present: the task starts without its data under `prefer`, for this reason. */
+      /**
+       * Present: the task starts without its data, as the data policy `prefer` allows. It says what rules out the
+       * data's node.
+       */
       readonly leaves?: Blocker;
     }
   | {
@@ -209,6 +216,7 @@ function placeRun(view: View, run: readonly PlannedTask[], nodes: NodeSet, nowMs
   const shared = { ...request, key, filters: activeFilters(request.needs) };
   const followsGroup = isGrouped(view, first.spec) && !isGlobal(first.spec);
   const isTiedToNode = hasLocalMounts(first.spec) || followsGroup;
+  // Affinity rules must not count the task that is being replaced, so such tasks are placed one by one.
   const dependsOnOldTask = first.beside && request.needs.affinity;
   if (!isTiedToNode && !dependsOnOldTask) return placeIgnoringData(run, shared, nodes, nowMs);
   return run.flatMap((task): readonly PlannedPlacement[] => {

@@ -35,6 +35,7 @@ export class Reasons {
 
   /** After a try that found no node: the reason, for those tasks of the group that do not show it yet. */
   updateAfterFailure(group: PendingGroup): ReasonUpdate | undefined {
+    // Every task already shows a reason, so computing it again is left to the next refresh.
     if (group.reported?.taskIds.size === group.tasks.size) {
       this.#cluster.reasonsAreStale = true;
       return undefined;
@@ -48,7 +49,7 @@ export class Reasons {
     if (taskIds.length > 0) this.#cluster.reasonsAreStale = true;
   }
 
-  /** Clears the cache. Placing tasks may have changed the known reasons. */
+  /** Clears the cache, because placing tasks may have changed the reasons. */
   forget(): void {
     this.#cache.clear();
   }

@@ -51,7 +51,7 @@ export class Round {
     this.refused.push(...refused);
   }
 
-  /** Sends a task with local mounts to its data, lets it wait, or leaves it to its group. */
+  /** Sends a task with local mounts to its data, lets it wait, or queues it with the other tasks of its revision. */
   decideLocalDataTask(task: Task, locations: DataLocations, nowMs: number): void {
     const { nodes, localDataQueue } = this.#cluster;
     const view = this.#view;
@@ -72,14 +72,19 @@ export class Round {
 
   /** Whether the task should say that it waits for an answer. */
   #isAnswerOverdue(task: Task, volume: string, nowMs: number): boolean {
-    // An earlier reason may be out of date by now. That data is lost stays true while its home is asked again.
+    // A task without a reason counts from its creation. Any other counts from the question, and then replaces its
+    // reason, which may be out of date. But a reason that says that the data is lost stays while its node is asked
+    // again.
     if (!task.wait?.reason) return nowMs - createdAtMs(task) >= askingQuietMs;
     const row = this.#view.table("volume").get(volume);
     if (row && isCopyLost(row) && task.wait.reason !== replacingReason) return false;
     return this.#cluster.localDataQueue.askingMs(task.id, nowMs) >= askingQuietMs;
   }
 
-  /** Places a share of a group. A group with more to place has its next turn after the others. */
+  /**
+   * Places a share of a *group*, the pending tasks of one revision. If more are left, their turn comes after the
+   * others.
+   */
   decide(group: PendingGroup, nowMs: number): void {
     const { pending } = this.#cluster;
     if (this.#placeOnTargets(group) + this.#placeReplacements(group, nowMs) > 0)
@@ -106,8 +111,8 @@ export class Round {
   }
 
   /**
-   * Places the tasks that have a target. A task that its target refuses is placed like any other, because its old task
-   * may have stopped. Returns how many.
+   * Places the tasks that have a *target*, the node that a rebalance chose. A task that its target refuses is placed
+   * like any other, because its old task may have stopped. Returns how many.
    */
   #placeOnTargets(group: PendingGroup): number {
     const { nodes } = this.#cluster;
@@ -124,19 +129,21 @@ export class Round {
   }
 
   /**
-   * Places the tasks one by one whose rules must not count the task that they replace, or that must stay within the reach
-   * of its visitors. Returns how many.
+   * Places replacements one by one, if their affinity rules must not count the old task, or if they must stay within
+   * reach of its *visitors*: the nodes that send it connections. Returns how many.
    */
   #placeReplacements(group: PendingGroup, nowMs: number): number {
     const { nodes } = this.#cluster;
-    const isCut = group.replaces !== undefined && group.needs.joinsOverlay && !nodes.lostPaths.isEmpty;
-    if (group.needs.affinity === undefined && !isCut) return 0;
+    const hasLostPaths = group.replaces !== undefined && group.needs.joinsOverlay && !nodes.lostPaths.isEmpty;
+    if (group.needs.affinity === undefined && !hasLostPaths) return 0;
     let placed = 0;
     for (const [taskId, replacedId] of [...(group.replaces ?? [])]) {
       if (placed >= turnMax) break;
       const own = this.#groupOfTask(group, taskId);
-      const oldNode = isCut ? nodes.get(this.#visitedTask(taskId, replacedId)?.nodeId ?? "") : undefined;
+      const oldNode = hasLostPaths ? nodes.get(this.#visitedTask(taskId, replacedId)?.nodeId ?? "") : undefined;
+      // The nodes that are reachable from every node that reaches the old one.
       const successors = oldNode?.isReady ? nodes.lostPaths.successorsOf(oldNode) : undefined;
+      // A task to which neither case applies is left to the ordinary placement.
       const [placement] = own === group && !successors ? [] : this.#place(own, [taskId], nowMs, successors);
       if (placement === undefined) continue;
       this.#assign(placement, group);
@@ -145,7 +152,7 @@ export class Round {
     return placed;
   }
 
-  /** The task whose visitors the new task gets. A later try replaces a failed candidate, which had none. */
+  /** The task whose visitors the new task gets. On a retry, `replacedId` is a failed replacement, which had none. */
   #visitedTask(taskId: string, replacedId: string): Task | undefined {
     const [task, replaced] = [taskId, replacedId].map((id) => this.#view.table("task").get(id));
     return (task && servingTaskBeside(this.#view, task)) ?? replaced;

@@ -40,8 +40,11 @@ export class Scheduler extends LeaderLoop<SchedulerModules> {
   readonly tables = ["task", "node", "revision", "volume", "replicaCopies", "service", "cluster"] as const;
   readonly #cluster: ClusterState;
   readonly #reasons: Reasons;
+  /** Finds the *home* of a volume: the node that stores its data. */
   readonly #locator: Locator;
+  /** Asks each home whether it still has its data. */
   readonly #verifier: Verifier;
+  /** Follows the copies of data that several replicas write on different nodes. */
   readonly #replicas: ReplicaTracker;
   readonly #placed: Counter;
   readonly #dataWarnings: Counter;
@@ -96,7 +99,6 @@ export class Scheduler extends LeaderLoop<SchedulerModules> {
       this.#locator.note(change);
       this.#verifier.note(change);
       this.#replicas.note(change);
-      // Running tasks get their homes when the swarm's format begins to have them.
     }
     this.wakeup.notify();
   }
@@ -108,6 +110,7 @@ export class Scheduler extends LeaderLoop<SchedulerModules> {
       this.#cluster.reservations.sync();
       this.#wakeBlocked();
       this.#cluster.wakeAffected();
+      // Stale tasks were told to shut down before they got a node, so no agent will end them.
       if (this.#cluster.stale.size > 0) await this.#shutDownStale();
       if (this.#locator.hasWork) await this.#pipelineWrite(this.#locator.step());
       if (this.#verifier.hasWork) await this.#pipelineWrite(this.#verifier.step());
@@ -157,6 +160,7 @@ export class Scheduler extends LeaderLoop<SchedulerModules> {
     for (const groups of [...pending.blocked()]) {
       const [sample] = groups;
       if (sample === undefined) continue;
+      // One group stands for all with the same needs. These two filters depend on its service, so they are left out.
       const filters = sample.filters.filter(({ name }) => name !== "max replicas" && name !== "affinity");
       const unblocks = infos.length > freedMax || infos.some((info) => passesAll(info, { ...sample, filters }));
       if (unblocks) for (const group of [...groups]) pending.wake(group);
@@ -238,6 +242,7 @@ export class Scheduler extends LeaderLoop<SchedulerModules> {
 
   async #writeReason(reported: ReasonUpdate, now: WallTime): Promise<void> {
     const { taskIds, reason } = reported;
+    // The tasks that say instead that they wait for the task that they replace.
     const early = new Set<string>();
     for (let at = 0; at < taskIds.length; at += roundMax) {
       await this.#update(taskIds.slice(at, at + roundMax), (tx, id) => {

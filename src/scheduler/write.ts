@@ -36,6 +36,7 @@ export function assign(
   if (task === undefined || !isSchedulable(task) || !stillAccepts(tx, assignment)) return false;
   const { inputs, info, needs } = assignment;
   if (!recheck.allows(task, needs, info.id)) return false;
+  // For a sidecar or a member of a group. Undefined: its owner or its group is elsewhere by now.
   const ties = groupFieldsOf(tx, task, info.id, inputs?.group);
   if (ties === undefined) return false;
   if (inputs !== undefined) {
@@ -127,8 +128,10 @@ export function isStale(task: Task): boolean {
 
 function stillAccepts(tx: Transaction, { info, needs, inputs }: Assignment): boolean {
   const node = tx.table("node").get(info.id);
-  // `info` may be newer than the decision: the node's labels may have changed in between.
+  // The volume's node takes the task despite a drain or a constraint, because the data has yet to move away.
   if (inputs?.keptHome === info.id) return isResponsive(node) && !node?.status?.suspended;
+  // The node's labels may have changed since the decision.
   if (node === undefined || !needs.matches(node)) return false;
+  // A paused node still takes a task whose data is there.
   return acceptsTasks(node) || (inputs?.pausedHome === node.id && isOnlyPaused(node));
 }

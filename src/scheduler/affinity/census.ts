@@ -7,10 +7,12 @@ import { attributeReader, hasLocalMounts, isOnNode, isWanted, localDataOf, repli
 import { specOf, type View } from "../../store/index.ts";
 
 export class Census {
-  /** The services whose counts have changed. The scheduler empties it. */
+  /**
+   * The IDs of the services whose counts have changed. The scheduler retries the tasks concerned, and empties the set.
+   */
   readonly changed = new Set<string>();
   readonly #source: CensusSource;
-  /** By service, then by topology. */
+  /** By service, then by topology: the node attribute that defines a domain, such as `node.labels.rack`. */
   readonly #tallies = new Map<string, Map<string, Tally>>();
 
   constructor(source: CensusSource) {
@@ -33,7 +35,7 @@ export class Census {
     if (this.#tallies.delete(serviceId)) this.changed.add(serviceId);
   }
 
-  /** Drops all counts. A node or a home has changed. */
+  /** Drops all counts, because a node has changed, or a volume has a new *home*: the node that stores its data. */
   forgetAll(): void {
     for (const serviceId of this.#tallies.keys()) this.forget(serviceId);
   }
@@ -82,6 +84,7 @@ export function homesOf(view: View, serviceId: string): readonly Node[] {
   if (spec === undefined || !hasLocalMounts(spec)) return [];
   const homes: Node[] = [];
   for (let slot = 1; slot <= (replicasOf(spec) ?? 0); slot++) {
+    // `isOnlyCopy` marks the volumes and directories that get a home, usually because only this slot writes them.
     const own = localDataOf(spec, serviceId, slot).filter(({ isOnlyCopy }) => isOnlyCopy);
     if (own.length === 0) break;
     homes.push(...own.flatMap(({ id }) => view.table("node").get(view.table("volume").get(id)?.home ?? "") ?? []));

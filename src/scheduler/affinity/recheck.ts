@@ -15,6 +15,7 @@ export class Recheck {
 
   constructor(tx: View) {
     this.#tx = tx;
+    // Counts each service's tasks by node or label value. The empty list leaves out where their volumes are.
     this.#census = censusOf(tx, () => []);
   }
 
@@ -23,7 +24,9 @@ export class Recheck {
     const node = this.#node(nodeId);
     const { serviceId, list } = affinity.rules;
     if (list.some((rule) => this.#requiresRemoved(rule))) return false;
+    // A rule's *cycle* lists the services that require each other in a circle. Their labels may have changed since.
     const rules = { ...affinity.rules, list: list.map((rule) => withCurrentCycle(this.#tx, serviceId, rule)) };
+    // The other tasks of this slot do not count, because this task replaces them.
     const current = new Affinity(rules, this.#census, nodesOfSlot(this.#tx, task));
     return node !== undefined && current.brokenRule(node) === undefined;
   }
@@ -34,7 +37,10 @@ export class Recheck {
     if (node !== undefined) this.#census.add(serviceId, node, 1);
   }
 
-  /** Whether the rule requires a service that is gone. Its tasks look wanted until the orchestrator's next write. */
+  /**
+   * Whether the rule requires a service that is gone, whose tasks look wanted until the orchestrator's next write. A
+   * rule with `isTheirs` was declared by the other service, so it requires nothing of this one.
+   */
   #requiresRemoved(rule: Rule): boolean {
     return isRequirement(rule) && !rule.isTheirs && this.#tx.table("service").get(rule.serviceId) === undefined;
   }

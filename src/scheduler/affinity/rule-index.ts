@@ -11,6 +11,7 @@ import type { Census } from "./census.ts";
 interface Declared {
   readonly name: string;
   readonly rules: readonly DeclaredRule[];
+  /** Whether its placement strategy is `pack`: its tasks fill one node after the other. */
   readonly isPacked: boolean;
 }
 
@@ -18,7 +19,7 @@ export class RuleIndex {
   readonly #view: View;
   /** By the service's id. Services without the labels have no entry. */
   readonly #declared = new Map<string, Declared>();
-  /** The ids of the services whose rules have a name, by `nameKey`. */
+  /** By a service's lower-case name, the IDs of the services whose rules mention it. */
   readonly #namedBy = new Map<string, Set<string>>();
 
   constructor(view: View) {
@@ -49,8 +50,10 @@ export class RuleIndex {
     const list = [...this.#ownRules(serviceId), ...this.#rulesOfOthers(serviceId, service.name)];
     const isPacked = this.#declared.get(serviceId)?.isPacked ?? false;
     if (list.length === 0) return isPacked ? { ...needs, isPacked } : needs;
+    // Whether the service has a volume or a directory that ties it to one node.
     const hasHome = localDataOf(specOf(this.#view, service), serviceId, 1).some(({ isOnlyCopy }) => isOnlyCopy);
     const affinity = new Affinity({ serviceId, list, hasHome }, census);
+    // Needs with equal class keys count as met by the same nodes. With rules, that only holds within one service.
     return { ...needs, isPacked, affinity, classKey: `${needs.classKey} ${serviceId}` };
   }
 
@@ -77,6 +80,7 @@ export class RuleIndex {
     });
   }
 
+  /** The rules that other services declare about this one. Each is turned around, so that it names its author. */
   #rulesOfOthers(id: string, name: string): readonly Rule[] {
     const others = [...(this.#namedBy.get(nameKey(name)) ?? [])].filter((other) => other !== id);
     return others.flatMap((serviceId) => {
@@ -86,7 +90,10 @@ export class RuleIndex {
     });
   }
 
-  /** The services on the ways from `target` back to `id`. */
+  /**
+   * If `id` requires `target`, the services that require each other in a circle through that rule, as in a → b → c → a.
+   * Empty: no chain of requirements leads from `target` back to `id`.
+   */
   cycle(id: string, target: string): readonly string[] {
     const reached = new Set([target]);
     for (const each of reached) {
@@ -116,11 +123,12 @@ export class RuleIndex {
   }
 }
 
+/** Whether the rule says that a service must run with another, and not merely that it should. */
 export function isRequirement({ kind, isRequired }: DeclaredRule): boolean {
   return kind === "with" && isRequired;
 }
 
-/** The rule with its circle as the view has it now. Only the earlier members are read. */
+/** The rule with its cycle computed again from the view. Only the services that were in the cycle before are read. */
 export function withCurrentCycle(view: View, serviceId: string, rule: Rule): Rule {
   if (rule.cycle.length === 0) return rule;
   const index = new RuleIndex(view);
@@ -128,7 +136,7 @@ export function withCurrentCycle(view: View, serviceId: string, rule: Rule): Rul
   return { ...rule, cycle: index.cycle(serviceId, rule.serviceId) };
 }
 
-/** For readers that follow no changes. */
+/** An index of the view as it is now, for callers that do not keep one up to date with `sync`. */
 export const ruleIndexOf = derived((view) => {
   const index = new RuleIndex(view);
   for (const { id } of servicesBy(view, "trait", "rules")) index.sync(id);

@@ -62,6 +62,7 @@ export class Balance {
     this.#nodes = nodes;
     this.#nowMs = nowMs;
     for (const id of jobIds) {
+      // A service's *holders* are the nodes that run its tasks.
       for (const info of nodes.holders(id) ?? [])
         this.#jobTasks.set(info, (this.#jobTasks.get(info) ?? 0) + info.countOf(id));
     }
@@ -74,6 +75,7 @@ export class Balance {
     const isSimple = needs.affinity === undefined && needs.spread.length === 0;
     const costs = new Costs(subject.group, this.#nodes, (info) => this.#load(info));
     const isSpread = isSimple && holders.every((info) => info.countOf(serviceId) < 2);
+    // A task is *near* if it runs in the zone of the stack's data. A service that lacks one always needs a search.
     if (!costs.lacksNearTask && (isSpread || subject.isOnlyForZone)) return undefined;
     const targets = [...this.#nodes.all()].filter((info) => !subject.isOnlyForZone || costs.isNear(info));
     const sources = holders
@@ -92,7 +94,7 @@ export class Balance {
     return undefined;
   }
 
-  /** A step from the fullest node that has one. It leaves its service spread as well as before. */
+  /** A step that relieves the fullest node for which there is one. It leaves its service spread as well as before. */
   *nextForLoad(subjects: ReadonlyMap<string, Subject>): Search {
     const fullestFirst = [...this.#nodes.all()]
       .filter(({ isReady }) => isReady)
@@ -135,6 +137,7 @@ export class Balance {
     const { affinity, isPacked } = group.needs;
     return this.#without(info, [occupant, ...this.#followers(subject, occupant.taskId)], costs, () => {
       const broken = affinity?.brokenRule(info.node);
+      // Whether another service wants to run with this one, and would be left here without it.
       const isFollowed = (affinity?.waitingFollowers(info.node) ?? 0) > 0;
       // Services that require each other in a circle could follow each other forever.
       const isInCircle = isFollowed && broken !== undefined && broken.cycle.length > 0;
@@ -207,6 +210,7 @@ class Costs {
     this.#dataZones = nodes.zones?.withData(group) ?? new Set();
     const readers = group.needs.spread.flatMap((descriptor) => attributeReader(descriptor) ?? []);
     this.#paths = ({ node }) => {
+      // With preferences for zone and rack, a node has two paths: `"eu"` and `"eu""rack-1"`.
       let path = "";
       return readers.map((read) => (path += JSON.stringify(read(node))));
     };
@@ -230,6 +234,7 @@ class Costs {
     const { serviceId, needs } = this.#group;
     const branches = this.#paths(info).map((path) => this.#branches.get(path) ?? 0);
     const wishes = needs.affinity?.unmetWishes(info.node) ?? 0;
+    // A packed service fills one node after the other, so a fuller node costs less.
     const counts = needs.isPacked ? [0, -this.#load(info)] : [info.countOf(serviceId), this.#load(info)];
     return [Number(isBroken), ...branches, wishes, Number(this.lacksNearTask && !this.isNear(info)), ...counts];
   }

@@ -106,6 +106,7 @@ export const filters: readonly Filter[] = [
     explain: (count) => `Skep is too old on ${plural(count, "node")}`,
   },
   {
+    // An allowance is a kind of host access that a node must permit before a task may have it.
     name: "allowance",
     isActive: (needs) => needs.allowances.length > 0,
     passes: ({ node }, { needs }) => notAllowed(node, needs.allowances).length === 0,
@@ -137,6 +138,8 @@ export const filters: readonly Filter[] = [
   {
     name: "group",
     isActive: (needs) => needs.group !== undefined,
+    // A group is a set of services that must share a node. If it already has one, no other node passes. The group's
+    // other members must fit as well.
     passes: (info, request) => (request.needs.group?.nodeId ?? info.id) === info.id && !misfitOn(info, request),
     cause(info, request) {
       const misfit = misfitOn(info, request);
@@ -160,6 +163,7 @@ interface Misfit {
 export function misfitOn(info: NodeInfo, request: PlacementRequest): Misfit | undefined {
   const others = request.needs.group?.others ?? [];
   if (others.length === 0) return undefined;
+  // A scratch copy of the node, to which the task and then each member is added.
   const trial = info.without([]);
   const add = ({ serviceId, needs }: PlacementRequest): void => {
     const generic = claimGeneric(trial.freeGeneric, needs.generic).claimed;
@@ -168,7 +172,8 @@ export function misfitOn(info: NodeInfo, request: PlacementRequest): Misfit | un
   add(request);
   for (const member of others) {
     const checks = activeFilters(member.needs).filter(({ name }) => name !== "ready");
-    // The sidecars of tasks that were placed a moment ago may still have to come.
+    // A member of the same pod, which is an owner with its sidecars, needs one task beside each task of the placed
+    // service, including those placed a moment ago. Any other member needs one task in all.
     while (trial.countOf(member.serviceId) < (member.isInPod ? trial.countOf(request.serviceId) : 1)) {
       const filter = checks.find((each) => !each.passes(trial, member));
       if (filter) return { member, filter, trial };

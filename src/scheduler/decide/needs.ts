@@ -72,9 +72,12 @@ export interface GroupNeeds {
 
 export interface MemberRequest extends PlacementRequest {
   readonly name: string;
-  /** True: it has one task beside each task of the placed service. False: it has one task in all. */
+  /** True: it has one task beside each task of the placed service, as a sidecar does. False: it has one task in all. */
   readonly isInPod: boolean;
-  /** Of a member that a deploy has yet to create: its needs, with those that count only if some node meets them. */
+  /**
+   * For a member that a deploy has yet to create: `needs` plus its host ports and generic resources. A node that meets
+   * these is tried first.
+   */
   readonly preferred?: Needs;
 }
 
@@ -99,6 +102,7 @@ export function needsOf(
     plugins: pluginsOf(spec, networkDrivers),
     constraints,
     matches: constraintsMatcher(constraints),
+    // A container with an explicit platform runs that image on any node, whatever the node's architecture.
     platforms: spec.task?.container?.platform
       ? []
       : (placement?.platforms.filter(({ os, architecture }) => isPlatform(os, architecture)) ?? []),

@@ -17,7 +17,10 @@ export interface Occupant {
    * resources.
    */
   readonly isActive: boolean;
-  /** The task is active, but stops once its candidate is prepared. It counts for limits, and not for spreading. */
+  /**
+   * The task is active, but a stop-first update stops it once its replacement is prepared. It counts against the limit
+   * of replicas per node, but not for spreading.
+   */
   readonly isGivingWay?: boolean;
 }
 
@@ -59,7 +62,7 @@ export class NodeInfo {
     if (node.description?.resources !== previous.description?.resources) this.#recount();
   }
 
-  /** Marks the record. The node is gone. A caller that still holds this record finds that the node takes no task. */
+  /** Call it when the node is removed. A caller that still holds this record then finds that the node takes no task. */
   leave(): void {
     this.isReady = false;
   }

@@ -10,8 +10,12 @@ import { StackZones } from "./zones.ts";
 
 export class NodeSet {
   readonly failures = new Failures();
+  /** Counts each service's tasks by node or label value, for affinity rules. */
   readonly census: Census;
-  /** Undefined without a view of the store. A plan replaces it, to read its draft. */
+  /**
+   * Finds the zone with a stack's data. Undefined without a view of the store. A dry run replaces it with one that
+   * reads its own uncommitted writes.
+   */
   zones: StackZones | undefined;
   /** It rises whenever a node or its tasks change. */
   changes = 0;
@@ -32,6 +36,7 @@ export class NodeSet {
     return this.#infos.size;
   }
 
+  /** The pairs of nodes that cannot reach each other in their overlay networks. */
   get lostPaths(): LostPaths {
     return (this.#lostPaths ??= new LostPaths(this.all()));
   }
@@ -105,6 +110,7 @@ export class NodeSet {
     return info;
   }
 
+  /** Counts a task's failure on the node. `key` names the task's service and revision. */
   fail(nodeId: string, key: string, atMs: number, backoffMs = 0): void {
     const info = this.#infos.get(nodeId);
     if (info) this.failures.add(info, key, atMs, backoffMs);

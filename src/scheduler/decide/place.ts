@@ -28,8 +28,10 @@ export function place(
   scorers = activeScorers(group.needs),
 ): readonly Placement[] {
   const context = { needs: group.needs, serviceId: group.serviceId, key: group.key, nodes, nowMs };
+  // Usually a placement changes only its own node's rank. A rule about a whole zone changes that of other nodes too.
   const ranksEachTask = group.needs.affinity?.dependsOnOwnTasks || scorers.some((scorer) => scorer.dependsOnOtherNodes);
   const placements: Placement[] = [];
+  // The zones in which the service should get a task, to be near the rest of its stack.
   let wantedZones = nodes.zones?.wantedFor(group);
   let candidates: Candidates | undefined;
   for (const taskId of taskIds) {
@@ -38,6 +40,7 @@ export function place(
     const info = candidates.take();
     if (info === undefined) break;
     placements.push(reserveOnNode(nodes, group, taskId, info));
+    // Puts the node back with its new task counted, so that it competes for the next task.
     candidates.add(info, 1);
     // One task near the stack's data is enough, so the nodes are ranked again for the others.
     if (wantedZones?.has(zoneOf(info.node))) [candidates, wantedZones] = [undefined, undefined];

@@ -28,6 +28,7 @@ export interface ScoreContext extends PlacementRequest {
 
 export const scorers: readonly Scorer[] = [
   {
+    // Avoids nodes that cannot reach some other nodes through the overlay networks.
     name: "lost paths",
     isActive: (needs) => needs.joinsOverlay,
     prepare: ({ nodes: { lostPaths } }) => (lostPaths.isEmpty ? () => 0 : (info) => lostPaths.scoreOf(info)),
@@ -41,6 +42,8 @@ export const scorers: readonly Scorer[] = [
     },
   },
   {
+    // Wishes are affinity rules that are not required. A node also gains for each service that runs there and wants to
+    // be with this one.
     name: "wishes",
     isActive: (needs) => needs.affinity !== undefined,
     prepare:
@@ -56,6 +59,8 @@ export const scorers: readonly Scorer[] = [
       return zones?.size ? ({ node }) => Number(!zones.has(zoneOf(node))) : () => 0;
     },
   },
+  // A packed service fills one node after the other. `staying` counts a node's tasks, without those that a stop-first
+  // update is about to stop.
   { name: "most tasks", isActive: (needs) => needs.isPacked, prepare: () => (info) => -info.staying },
   { name: "least free resources", isActive: (needs) => needs.isPacked, prepare: () => (info) => info.freeScore },
   {

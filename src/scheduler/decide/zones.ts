@@ -58,6 +58,7 @@ export class StackZones {
     const stays = (each: Occupant): boolean => each.serviceId === request.serviceId && this.#stays(each);
     const hasTask = (info: NodeInfo): boolean =>
       zones.has(zoneOf(info.node)) && [...info.occupants.values()].some(stays);
+    // Any other service needs only one task in those zones. Once it has that, its other tasks may go anywhere.
     return this.#holdersOf(request.serviceId).some(hasTask) ? none : zones;
   }
 
@@ -81,6 +82,7 @@ export class StackZones {
     return new Set(groups.filter(({ length }) => length === most).flat());
   }
 
+  /** The nodes that run the service's tasks, without those that are down or drained. */
   #holdersOf(serviceId: string): readonly NodeInfo[] {
     return [...(this.#nodes.holders(serviceId) ?? [])].filter(
       ({ node }) => node.status?.state !== NodeState.DOWN && node.spec?.availability !== NodeAvailability.DRAIN,
@@ -114,6 +116,7 @@ function mainZoneOf(view: View, services: readonly Service[]): ReadonlySet<strin
   return main ? new Set([main[0]]) : none;
 }
 
+/** The nodes that store the service's volumes and directories. */
 function homeNodesOf(view: View, service: Service): readonly Node[] {
   if (!hasLocalMounts(specOf(view, service))) return [];
   const tasks = [...view.table("task").by("service", service.id)].filter(isWanted);

@@ -51,9 +51,11 @@ export function groupNeedsOf(
     const { service, spec, isInPod } = member;
     const needs = ruleIndexOf(view).apply(needsWithNetworks(view, spec, networkIdsOf(view, spec)), service.id, census);
     const rules = needs.affinity?.rules;
-    // The group meets the affinities between its members, including those that a deploy has yet to create.
+    // Members share a node, which meets the affinities between them, including those that a deploy has yet to create.
+    // So only anti-affinities (`away`) and rules about services outside the group remain.
     const namesOutsider = (id: string | undefined) => id && !ids.has(id);
     const list = rules?.list.filter((rule) => rule.kind === "away" || namesOutsider(rule.serviceId)) ?? [];
+    // The member's present tasks would be replaced, so its rules must not count them.
     const replaced = memberTasksOf(view, member, slot)
       .filter((task) => isLive(task) && isOnNode(task))
       .flatMap(({ nodeId }) => view.table("node").get(nodeId) ?? []);
@@ -67,6 +69,7 @@ export function groupNeedsOf(
       needs: { ...needs, ...idle, affinity },
     };
   };
+  // A member that is scaled to 0 needs no capacity, unless it is in the same pod: an owner with its sidecars.
   const wantsTask = (member: GroupMember): boolean => member.isInPod || replicasOf(member.spec) !== 0;
   const existing = members.filter((each) => each !== self && !isStopped(each.service) && wantsTask(each));
   const requests = existing.map(requestOf);
@@ -90,6 +93,7 @@ function expected(
 ): readonly MemberRequest[] {
   const missing = expectedMembersOf(spec).filter(({ name }) => !members.some((each) => each.service.name === name));
   if (missing.length === 0 || hasRun(view, service)) return [];
+  // A group without the label `skep.group` is one pod, so every missing member belongs to that pod.
   return missing.map((member) => expectedRequest(member, groupKeyOf(spec) === ""));
 }
 
@@ -113,6 +117,7 @@ function expectedRequest(member: ExpectedMember, isInPod: boolean): MemberReques
   const request = { name, serviceId: name, isInPod, needs: { ...needs, cpus, memory, allowances: needed } };
   if (!member.hostPorts && !member.generic) return request;
   const { hostPorts, generic } = needsOf(specWithClaimsOf(member));
+  // Host ports and generic resources are only preferred, because a later step of the same deploy may free them.
   return { ...request, preferred: { ...request.needs, hostPorts, generic } };
 }
 

@@ -70,6 +70,7 @@ export function decidePlacement(user: DataUser, context: PlacementContext): Data
   const isMember = !isGlobal(user.spec) && isGrouped(view, user.spec);
   if (!isSidecar && !isMember) return decideDataPlacement(user, context);
   const key = groupKeyOf(user.spec);
+  // A plan is a dry run. Only there, and only for a group with a label, do the members share one check.
   if (!context.isPlan || key === "") return new GroupDecision(user, context).choose(isSidecar);
   // A planned move of data may change the node of any group.
   const planKey = `${view.table("volume").writes} ${key}`;
@@ -97,10 +98,13 @@ type Verdict =
 
 const verdictsByPlan = new WeakMap<NodeSet, Map<string, Verdict | undefined>>();
 
-/** Stands for the tasks of a service in `watched`. */
+/** Stands for the tasks of a service in `watched`, the list of IDs whose change makes the scheduler decide again. */
 export const tasksKey = (serviceId: string): string => `tasks of ${serviceId}`;
 
-/** `ignoresOwn`: the group's present tasks do not count, because they would make way. */
+/**
+ * `ignoresOwn`: the group's present tasks do not count, because they would make way. `waived`: filters to skip.
+ * `nodeId` tries only that node, and `others: []` ignores whether the other members fit.
+ */
 interface Search extends Partial<GroupNeeds> {
   readonly ignoresOwn?: boolean;
   readonly waived?: readonly Filter["name"][];
@@ -121,6 +125,7 @@ class GroupDecision {
   readonly #members: readonly GroupMember[];
   readonly #countsExpected: boolean;
   #knownOthers: GroupNeeds["others"] | undefined;
+  /** The node on which the group is now. Its `data`, if present, names the volume or directory that keeps it there. */
   readonly #node: GroupNode | undefined;
   readonly #watched = new Set([anyNode]);
 
@@ -144,7 +149,7 @@ class GroupDecision {
     return { ...placement, watched, inputs: { ...placement.inputs, group } };
   }
 
-  /** Applies the verdict to one owner and its sidecars. Undefined: it does not hold for them. */
+  /** Applies the verdict to one *pod*, an owner with its sidecars. Undefined: it does not hold for that pod. */
   follow(verdict: Verdict): DataPlacement | undefined {
     if ("nodeId" in verdict) {
       if (this.#node?.data && this.#node.nodeId !== verdict.nodeId) return undefined;
@@ -168,6 +173,7 @@ class GroupDecision {
       return deciding.every((id) => id === nodeId) ? { nodeId } : undefined;
     }
     const isFree = this.#node === undefined && this.#undecidedNode() === undefined;
+    // Such a group may be split up by `#withGroupOrApart`, so one member's refusal says nothing about the others.
     const hasDivisible = this.#members.some(({ spec }) => volumesFrom.of(spec) ?? sidecarLabel.of(spec));
     if (!isRefusal(placement) || !isFree || hasDivisible) return undefined;
     return { refusal: isRefusal(this.#search({ others: [] })) ? undefined : placement, changes: nodes.changes };
@@ -185,6 +191,7 @@ class GroupDecision {
     ).others);
   }
 
+  /** Makes the task wait while a move switches a volume from one node to another. Undefined: there is no such move. */
   #awaitMove(): DataPlacement | undefined {
     const { view, task } = this.#context;
     const { id = "", move } = (task && switchingVolumeOf(view, { ...task, nodeId: this.#node?.nodeId ?? "" })) ?? {};
@@ -203,6 +210,8 @@ class GroupDecision {
     if (placement.kind !== "wait" || !mayMoveOwner || !this.#mustLeave(nodeId)) return placement;
     const elsewhere = this.#search({ ignoresOwn: true });
     if (elsewhere.kind !== "node") return placement;
+    // A real sidecar cannot leave its owner, so it waits and notes that both would fit on another node. A planned one
+    // is shown on that node.
     return task ? { ...placement, wait: { ...placement.wait, fitsElsewhere: true } } : elsewhere;
   }
 
@@ -213,6 +222,7 @@ class GroupDecision {
     if (!task || !isJob(this.#user.spec)) return [view.table("task").get(task?.ownerTaskId ?? "")].find(isUsable);
     const [owner] = ownersOf(view, taskSpecOf(view, task));
     if (owner === undefined) return undefined;
+    // Best is a task on whose node the job fits, and then one that is ready.
     const rank = (each: Task): number =>
       2 * Number(this.#on(each.nodeId, "", true).kind === "node") + Number(isReady(each));
     return [...view.table("task").by("service", owner.id)]
@@ -237,6 +247,7 @@ class GroupDecision {
     const required = requiredMembersOf(view, this.#members, this.#user.serviceId);
     if (required === undefined) return together;
     if (!isRefused && nodeIdsOfMembers(view, this.#members).length <= 1) return together;
+    // The group is refused, or is spread over several nodes. It stays together if it fits once its tasks make way.
     const dataNode = this.#node?.data && { nodeId: this.#node.nodeId };
     if (this.#search({ ...dataNode, ignoresOwn: true }).kind === "node") return together;
     if (task && hasStartingSource(view, required)) return this.#wait("waiting for the services in its volumes_from");
@@ -252,6 +263,7 @@ class GroupDecision {
     // A task's own data comes first, and its rules know when it may leave its home.
     if (this.#node?.data && homedVolumesOf(view, this.#user).some(({ id }) => id === this.#node?.data))
       return this.#search({ others: [] });
+    // Unless data ties the group down, first try the node that a rebalance chose, or on which the deploy found data.
     const target = this.#node?.data ? undefined : (targetNodeOf(task) ?? this.#expectedNode());
     const onTarget = target === undefined ? undefined : this.#search({ nodeId: target });
     if (onTarget?.kind === "node") return onTarget;
@@ -281,6 +293,7 @@ class GroupDecision {
     const whole = this.#searchPreferred() ?? this.#search({});
     if (!isRefusal(whole) || !replacedIdOf(task)) return whole;
     const isReachable = ({ nodeId }: Task) => isResponsive(view.table("node").get(nodeId));
+    // A task of the same pod that still occupies a responsive node may stop and free capacity, so the task waits.
     const mayFreeRoom = this.#tasks(({ isInPod }) => isInPod).some((each) => isOnNode(each) && isReachable(each));
     return mayFreeRoom ? whole : this.#search({ others: [] });
   }
@@ -307,6 +320,8 @@ class GroupDecision {
     if (lacksDirectory(there)) return this.#search({ others: [] });
     if (spec.task?.isOneOff) return isRefusal(there) ? this.#search({ others: [] }) : there;
     const overlaps = task?.desiredState === TaskState.RUNNING && servingTaskBeside(view, task) !== undefined;
+    // If the user chose start-first, the old and the new task must fit side by side. Skep's default order can fall back
+    // to stop-first.
     const needsRoomForBoth = overlaps && !effectiveUpdateConfig(spec, false).isDefaultOrder;
     if (!this.#mustLeave(nodeId, !needsRoomForBoth)) return there;
     const elsewhere = this.#search({});
@@ -320,7 +335,10 @@ class GroupDecision {
     return isRefusal(trial) || lacksDirectory(trial);
   }
 
-  /** Tries one node. A node that takes no new tasks still completes the group that it keeps. */
+  /**
+   * Tries one node. A paused or drained node still takes a sidecar of its own task, and a task whose data has yet to
+   * move away. A paused one takes any member of its group. `subject` begins the reason for a wait.
+   */
   #on(nodeId: string, subject: string, isBesideOwner: boolean): DataPlacement {
     const { view, nodes } = this.#context;
     const info = nodes.get(nodeId);
@@ -361,6 +379,7 @@ class GroupDecision {
     const { group, task } = this.#context;
     const needs = { ...group.needs, group: { name: groupNameOf(this.#members), others, ...narrowed } };
     const own = ignoresOwn ? this.#tasks(() => true).map(({ id }) => id) : [];
+    // Each filter sees the node without the tasks in `own`. The replica limit does not count the replaced task.
     const adapted = (filter: Filter): Filter => ({
       ...filter,
       passes: (info, request) =>
@@ -380,6 +399,7 @@ class GroupDecision {
     return this.#members.filter(isSelected).flatMap((each) => memberTasksOf(this.#context.view, each, this.#user.slot));
   }
 
+  /** Whether the label `skep.group` defines the group. Otherwise it is only an owner with its sidecars. */
   get #hasLabel(): boolean {
     return this.#members.some(({ spec }) => groupKeyOf(spec) !== "");
   }

@@ -12,10 +12,11 @@ import { type DirectoryAnswers } from "./directories.ts";
 import { type Blocker, type DataWait, dataWait } from "./waits.ts";
 
 export interface PlacementContext {
-  /** Nothing is written, so a whole group is checked once for all its members. */
+  /** A dry run. Nothing is written, so a whole group of services is checked once for all its members. */
   readonly isPlan?: boolean;
   readonly view: View;
   readonly nodes: NodeSet;
+  /** The needs and filters of the task's revision. */
   readonly group: Group;
   /** Absent: the task is only planned. */
   readonly task?: Task | undefined;
@@ -25,7 +26,7 @@ export interface PlacementContext {
   readonly nowMs: number;
 }
 
-/** What the nodes said about data that has no home. */
+/** What the nodes said about a volume or a directory that has no *home*, the node that is recorded as storing it. */
 export interface DataLocation {
   /** The volume is on a network file system, or belongs to another driver. */
   readonly isShared: boolean;
@@ -46,6 +47,7 @@ export interface DataLocations {
   isCurrent(row: Volume): boolean;
 }
 
+/** For dry runs, which ask no node: no copy exists anywhere, and every recorded home is right. */
 export const nothingFound: DataLocations = {
   of: () => ({ isShared: false, copyNodeIds: [], silent: [], isFinal: true }),
   inDirectory: () => new Map(),
@@ -68,7 +70,7 @@ export const anyNode = "*";
 
 /** The facts that the write of a placement needs. */
 export interface DecisionInputs {
-  /** The rows that the decision read, as text. */
+  /** The rows that the decision read, as text. If they differ when the placement is written, it is dropped. */
   signature: string;
   readonly locations: Map<string, DataLocation>;
   /** What the nodes said about the directories that the engine would create, by path. */
@@ -93,6 +95,7 @@ export function failedFilter(
 ): Filter | undefined {
   return group.filters.find((filter) => {
     if (filter.passes(info, group) || waived.includes(filter.name)) return false;
+    // A node may exceed the replica limit if the surplus is only the task that this one replaces.
     return filter.name !== "max replicas" || !mayExceedLimit(info, group, replacedIdOf(task));
   });
 }

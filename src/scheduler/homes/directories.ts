@@ -78,6 +78,7 @@ export function directoryNeedOf(view: View, query: DirectoryQuery): DirectoryNee
     const text = sharedDirectoryText(path);
     return needOf(text, ({ isShared }) => isShared);
   }
+  // A directory is *filled* if it has content. The ID differs from the path for a volume that binds a directory.
   const filledId = data.id === path ? filledNodeOf(view, query) : undefined;
   if (filledId === undefined) return undefined;
   const text = filledDirectoryText(path, nodeNameById(view, filledId));
@@ -85,10 +86,14 @@ export function directoryNeedOf(view: View, query: DirectoryQuery): DirectoryNee
   // A clone on another node has only the directory's `.gitkeep`.
   const isFilled = (copy: VolumeCopy) =>
     filled && !isBlankDirectory(filled) ? !isBlankDirectory(copy) : !copy.isEmpty;
+  // The directory's only writer, or a one-off task, needs the content too. For other tasks it only has to exist.
   return needOf(text, (copy) => !(data.isOnlyCopy || query.user.spec.task?.isOneOff) || isFilled(copy));
 }
 
-/** A node on which the slot had the directory with content. An only copy may also be left from a task that is gone. */
+/**
+ * A node on which the slot had the directory with content. If no earlier task of the slot mounted it, the directory's
+ * only writer or a one-off task looks for content on any eligible node, which a task that is gone may have left.
+ */
 function filledNodeOf(view: View, query: DirectoryQuery): string | undefined {
   const { data, path, answers, last } = query;
   const isFilled = (nodeId: string): boolean => answers.get(nodeId)?.isEmpty === false;
@@ -97,6 +102,7 @@ function filledNodeOf(view: View, query: DirectoryQuery): string | undefined {
     // A program may empty its directory, and so may a user who wants a new start.
     if (answers.get(last.nodeId)?.isEmpty) return undefined;
     if (isResent(view, query, last)) return undefined;
+    // If the node does not answer, a directory that only this slot writes is assumed to have content.
     const hadContent = isFilled(last.nodeId) || last.filledFolders.includes(path) || (!isKnown && data.isOnlyCopy);
     return hadContent ? last.nodeId : undefined;
   }
@@ -106,6 +112,7 @@ function filledNodeOf(view: View, query: DirectoryQuery): string | undefined {
 
 /** Whether the slot's data has moved away from unmodified project files, which its new home gets from the managers. */
 function isResent(view: View, { user, path, answers }: DirectoryQuery, last: Task): boolean {
+  // `laid` describes the project files that Skep has synced to this path on that node.
   const isUnchanged = !isOnNode(last) && answers.get(last.nodeId)?.laid?.isUnchanged;
   // A single file has no home, so a restore may leave the project's version as the only one.
   const isLost = (view.table("node").get(last.nodeId)?.status?.state ?? NodeState.DOWN) === NodeState.DOWN;
@@ -115,6 +122,7 @@ function isResent(view: View, { user, path, answers }: DirectoryQuery, last: Tas
       : isUnchanged && (syncsFilesTo(user.spec, path) || isInSyncedTree(view, path)))
   )
     return false;
+  // Some data of the slot or its group now has another *home*, the node that stores it, than the last task's node.
   return [...homedVolumesOf(view, user), ...groupVolumesOf(view, user)].some(
     (row) => row.home !== last.nodeId && (!view.table("node").get(last.nodeId) || hasBeenOn(row, last.nodeId)),
   );
@@ -137,11 +145,14 @@ export function adoptsDirectory(
   node: Node,
   answers: DirectoryAnswers | undefined,
 ): boolean {
+  // A one-off task counts as the first slot of its service.
   const user = task.owner ?? task;
   const copy = answers?.get(node.id);
   if (copy === undefined || sourceRoleOf(copy.name, { isWritten: true, isFile: copy.isFile }) !== "data") return false;
   if (asksForOneHome(user.spec)) return true;
   if ([...(answers ?? [])].some(([nodeId, other]) => nodeId !== node.id && other !== undefined)) return false;
+  // The service has a recorded directory on this node that it does not mount any more, with the same last name or above
+  // this path. So the user has probably moved it, as from /srv/db to /data/db.
   const isFormerPath = ({ id, service }: Volume): boolean =>
     isBindDirectory(id) &&
     (lastNameOf(id) === lastNameOf(copy.name) || isWithin(copy.name, id)) &&

@@ -30,13 +30,17 @@ export class DirectoryNeeds {
     this.#context = context;
   }
 
-  /** Notes what a directory without a home asks of a node. The result is a wait, or undefined. */
+  /**
+   * Notes what a directory asks of a node, unless a `row` records its *home*, the node that stores it. The result is a
+   * wait, or undefined.
+   */
   lookInDirectory(data: LocalData, row: Volume | undefined, user = this.#user): Choice | undefined {
     const { view, locations, task } = this.#context;
-    // A directory that the engine never creates asks nothing of a node. The answers only show whether replicas split
-    // it.
+    // `data.directory` is set only if the engine would create a missing directory. Any other directory asks nothing of
+    // a node, and the answers only show whether replicas write separate copies of it.
     const path = data.directory ?? writtenDirectoryOf(data);
     if (path === undefined || row !== undefined || task === undefined) return undefined;
+    // With the data policy `prefer`, a user has accepted that the service may start without its data.
     if (hasChosenPrefer(user.spec, view.cluster)) return undefined;
     const answers = locations.inDirectory(path, data.id);
     if (answers === undefined) return waiting("asking", data.id, checkingText("the nodes", path));
@@ -47,7 +51,10 @@ export class DirectoryNeeds {
     return undefined;
   }
 
-  /** Notes what the rest of each mount's tree asks of a node. The directory's own needs come first. */
+  /**
+   * Notes what each mount's *tree*, the mounted paths above and below it, asks of a node. Such a need is dropped unless
+   * some node meets it along with the earlier needs. `companions` are the other members of the task's group.
+   */
   lookInTrees(): Choice | undefined {
     const { view, nodes, locations, task, companions = [] } = this.#context;
     const fits = (nodeId: string): boolean => {

@@ -10,7 +10,9 @@ import { type Transaction } from "../../store/index.ts";
 const storeIntervalMs = 3_600_000;
 
 export class DiskStamps {
+  /** By node ID: its latest stamp, and the stamp from which the next hourly write is due. */
   readonly #stamps = new Map<string, { readonly latest: number; readonly storeAt: number }>();
+  /** By node ID: the stamp to store. Undefined erases the stored one. */
   readonly #due = new Map<string, number | undefined>();
 
   get hasWork(): boolean {
@@ -41,6 +43,7 @@ export class DiskStamps {
     const [[nodeId, diskStamp] = ["", undefined]] = this.#due;
     this.#due.delete(nodeId);
     return (tx) => {
+      // The stamp is stored in the row of each volume whose *home* is this node, that is, whose data is there.
       for (const row of [...tx.table("volume").by("home", nodeId)])
         if (row.copy && row.copy.diskStamp !== diskStamp)
           tx.put("volume", { ...row, copy: { ...row.copy, diskStamp } });

@@ -28,6 +28,7 @@ export function lastPlacedTask(
   for (const other of view.table("task").by("slot", slotKey(task.serviceId, task.slot, ""))) {
     if (other.id === task.id || other.nodeId === "" || stateOf(other) === TaskState.REJECTED || !counts(other))
       continue;
+    // If only one of the two has started, it wins. Otherwise the younger one does, or the one that replaced the other.
     if (last !== undefined && !other.neverStarted !== !last.neverStarted) last = other.neverStarted ? last : other;
     else if (last === undefined || createdAtMs(other) > createdAtMs(last) || replacedIdOf(other) === last.id)
       last = other;
@@ -42,7 +43,10 @@ export function mayFollowUnnamed(view: View, task: Task): boolean {
   return keepsUnnamed(spec) && unnamedVolumesOf(lastPlacedTask(view, task)).length > 0;
 }
 
-/** The node of the row's successor, while that task may still start. */
+/**
+ * The node of the volume's *successor*, while that task may still start. A successor was placed away from the volume's
+ * node, its *home*, and its start makes its own node the home.
+ */
 export function successorNode(view: View, { successor }: Volume): string | undefined {
   const task = view.table("task").get(successor);
   return task !== undefined && isWanted(task) && isOnNode(task) ? task.nodeId : undefined;

@@ -31,7 +31,7 @@ interface Listing {
 
 export class Inventory {
   readonly #modules: LocatorModules;
-  /** The IDs of nodes. */
+  /** The IDs of the nodes that are still to be asked, are being asked, and have failed to answer. */
   readonly #due = new Set<string>();
   readonly #open = new Set<string>();
   readonly #failed = new Set<string>();
@@ -65,6 +65,7 @@ export class Inventory {
     this.#failed.clear();
   }
 
+  /** Asks each node that has an old copy of the volume under a name that the row does not know yet. */
   noteRow(row: Volume): void {
     if (isBindDirectory(row.id)) return;
     for (const { nodeId, name } of divergedCopiesOf(row)) if (name === undefined) this.#due.add(nodeId);
@@ -113,6 +114,7 @@ export class Inventory {
   #write(tx: Transaction, listing: Listing): readonly DataWarning[] {
     const now = wallTime(this.#modules.clock.now());
     return followedRows(tx).flatMap((row) => {
+      // A row that has changed since the request is skipped, and the node is asked again.
       if (listing.rows.has(row)) return putRow(tx, withListing(tx, row, listing), now);
       this.#due.add(listing.node.id);
       return [];
@@ -122,6 +124,7 @@ export class Inventory {
 
 function withListing(view: View, row: Volume, { node, copies }: Listing): RowUpdate {
   const nodes = view.table("node");
+  // The copies of this volume that the node has *set aside*, which means kept under another name.
   const names = copies.flatMap(({ name }) => {
     const parsed = parseCopyName(name);
     return parsed?.kind === "aside" && parsed.volume === row.id ? name : [];
@@ -129,9 +132,11 @@ function withListing(view: View, row: Volume, { node, copies }: Listing): RowUpd
   const examination = { of: "names", nodeId: node.id, names } as const;
   const listed = isBindDirectory(row.id) ? row : copyTransitions.copyExamined(row, nodes, examination);
   const hasCopy = copies.some((copy) => copy.name === row.id && isOnOwnDisk(copy));
-  // The locator decides whether the home's namesake, or a node of a restored swarm, has the data itself.
+  // A copy under the volume's own name is *foreign* if it may be that of an absent host, back under a new ID. But if
+  // the node may be the volume's own host, or the swarm was restored (`isUnverified`), the locator decides instead.
   const isForeign = hasCopy && hasAbsentCopy(view, row) && !row.isUnverified && !isNewerNamesake(view, row, node);
   const next = isForeign ? copyTransitions.copyFound(listed, nodes, [node.id], { state: "foreign" }) : listed;
+  // Counts the set-aside copies with writes that the tasks do not see. A new one causes a warning.
   const countOf = (each: Volume): number =>
     copiesOf(each).filter(({ name = each.id, causes }) => name !== each.id && causes.includes("loss")).length;
   return {
@@ -146,13 +151,17 @@ function isOnOwnDisk(copy: VolumeCopy): boolean {
     : isLocalVolume(copy.driver, copy.options);
 }
 
-/** Skep deletes no directory, so it only searches for one whose host may join again. */
+/**
+ * The rows for which nodes are asked. Skep deletes no directory, so it only searches for one whose host may join again.
+ * `hasOnlyWarning`: a row from an earlier version, in which only a warning hints at set-aside copies.
+ */
 function followedRows(view: View): readonly Volume[] {
   return protectedVolumesOf(view).filter((row) =>
     isBindDirectory(row.id) ? hasAbsentCopy(view, row) : divergedCopiesOf(row).length > 0 || hasOnlyWarning(row),
   );
 }
 
+/** The old copies that have, or may have, writes of their own. */
 function divergedCopiesOf(row: Volume): readonly Copy[] {
   return copiesOf(row).filter(({ causes }) => causes.some((cause) => cause !== "warning"));
 }

@@ -79,7 +79,10 @@ export class Locator {
     }
   }
 
-  /** What the nodes said about a waiting task's data. Undefined: it is too early to tell. */
+  /**
+   * What the nodes said about a waiting task's data. Undefined: it is too early to tell, or a row must be written
+   * first.
+   */
   find(data: LocalData, task: Task): DataLocation | undefined {
     if (data.directory !== undefined && data.directory !== data.id) {
       // The volume need not exist yet, so the nodes are asked for the directory that it binds.
@@ -89,10 +92,12 @@ export class Locator {
     }
     const query = this.#buildQuery(data.id, task);
     const { location, next } = resolveHome(this.#modules.store, query);
+    // `next` is the row that the answers call for. `step` writes it, and the task is then decided again.
     if (next !== undefined) this.#reopen(data.id, task.id);
     else if (location.isFinal) this.#survey.release(data.id);
     else this.#survey.keepOpen(data.id);
-    // A reason is a write, and most answers take a few milliseconds.
+    // A result that is not final becomes the task's wait reason. That costs a write, and most answers take only a few
+    // milliseconds, so it is withheld at first.
     if (next !== undefined || (!location.isFinal && query.answers.waitedMs < reasonAfterMs)) return undefined;
     const expected = isBindDirectory(data.id) ? undefined : query.answers.expectedOn;
     return location.copyNodeIds.length === 0 && expected !== undefined
@@ -113,7 +118,7 @@ export class Locator {
     return copies;
   }
 
-  /** Expects a copy. A task has been sent to a node with data that has no home. That node is about to have a copy. */
+  /** Notes that a task was sent to this node with data that has no home, so the node is about to have a copy. */
   expect(id: string, nodeId: string): void {
     this.#survey.expect(id, nodeId);
   }
@@ -178,6 +183,8 @@ export class Locator {
         isOnlyCopy && (!isBindDirectory(id) || asksForOneHome(spec)) && store.table("volume").get(id) === undefined;
       if (isNew && isRunning(task)) this.#reopen(id, taskId);
     }
+    // A replica that writes its own copy away from the home has to be listed in the row. So does a *successor*, a task
+    // whose start moves the home to its node.
     if (isWanted(task) && rowsSplitBy(store, task).length > 0) return true;
     return data.some(({ id }) => store.table("volume").get(id)?.successor === taskId);
   }
@@ -214,6 +221,7 @@ export class Locator {
     const row = store.table("volume").get(id);
     const isOnlyCopy =
       task !== undefined && dataUserOf(store, task).data.some((each) => each.id === id && each.isOnlyCopy);
+    // To *measure* a copy is to walk its files for the last write, which decides between several copies.
     const measure = row === undefined ? isOnlyCopy && !isBindDirectory(id) : row.isUnverified || row.home !== "";
     const answers = this.#survey.answersOf(id, measure);
     // A new reader goes where a writer would go. Measuring takes time, so it is done only if there is a choice.
@@ -223,6 +231,7 @@ export class Locator {
   }
 }
 
+/** Time after which a task says which nodes have not answered. */
 const reasonAfterMs = 900;
 /** Time that a task waits for the nodes to inspect its bind mounts. */
 const directoryWaitMs = 3_000;

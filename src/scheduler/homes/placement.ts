@@ -139,6 +139,8 @@ class Decision {
     const { view } = this.#context;
     const named = this.#user.data.map((data) => ({ data, row: view.table("volume").get(data.id) }));
     this.watched.push(...nestedHomesOf(view, this.#user).map(({ id }) => id));
+    // `switchingTreeOf` adds the directories above and below the task's bind mounts that a move or a restore is
+    // switching.
     const moving = [...named.flatMap(({ row }) => row ?? []), ...switchingTreeOf(view, this.#user)].find((row) =>
       this.#waitsForMove(row),
     );
@@ -160,6 +162,7 @@ class Decision {
     const asking = unknown ?? unknownToGroup;
     if (asking !== undefined) return asking;
     const rows = named.flatMap(({ data, row }) => (row && isBoundToHome(view, this.#user, data, row) ? [row] : []));
+    // A row's `home` is the node that stores the data. It is empty after `volume forget`.
     const homed = rows.filter(({ home }) => home !== "");
     const forgotten = rows.filter(({ home }) => home === "");
     const choice =
@@ -190,7 +193,10 @@ class Decision {
     return this.#context.view.table("service").get(this.#user.serviceId);
   }
 
-  /** The required node. A required node binds until the slot has had a task, and whenever its service is staged. */
+  /**
+   * The node that a migration from Docker requires for the slot. It binds until the slot has had a task, and whenever
+   * the service is *staged*: prepared, but not yet started.
+   */
   get #required(): RequiredNode | undefined {
     const applies = this.#last === undefined || isStaged(this.#service);
     return applies ? requiredNodeOf(this.#service, this.#user.slot) : undefined;
@@ -229,6 +235,7 @@ class Decision {
   /** Notes what the nodes said about data without a sure home. The result is a wait, or undefined. */
   #lookUp(data: LocalData, row: Volume | undefined): Choice | undefined {
     const { view, locations } = this.#context;
+    // Data that gets a home is looked up, and so is a volume that no other slot of the service mounts.
     const needsLookup = data.isOnlyCopy || (data.isOwn && !isBindDirectory(data.id));
     const isUnsure = row === undefined ? needsLookup : row.isUnverified || row.home === "";
     if (!isUnsure) return undefined;
@@ -261,7 +268,8 @@ class Decision {
     for (const row of homed.toSorted((a, b) => Number(b.home === last) - Number(a.home === last))) {
       const found = this.#tryHome(row, forgotten);
       if (!("cause" in found)) return { kind: "node", info: found };
-      const isGivenUp = (found.cause === "down" || found.cause === "removed") && this.#namesNone(homed);
+      // Even without `prefer`, a task does not wait for a lost node that has only its anonymous volumes.
+      const isGivenUp = (found.cause === "down" || found.cause === "removed") && this.#areAllAnonymous(homed);
       if (!(mayLeave || isGivenUp) || this.#isTransient(found, row.home))
         return waiting(found.cause, row.id, found.text);
       this.inputs.blocker ??= found;
@@ -273,13 +281,18 @@ class Decision {
       : undefined;
   }
 
-  /** Whether only Skep has named these volumes. Nobody has asked that the service waits for them. */
-  #namesNone(rows: readonly Volume[]): boolean {
+  /**
+   * Whether these are all anonymous volumes that Skep has retained. Nobody has asked that the service waits for them.
+   */
+  #areAllAnonymous(rows: readonly Volume[]): boolean {
     const kept = keptMountsOf(this.#user.spec).filter(isKeptMount);
     return rows.every(({ id }) => kept.some(({ source }) => source === id));
   }
 
-  /** Whether a drain must wait. An upgraded swarm fails over as before, but its drains leave no data behind. */
+  /**
+   * Whether the home is drained, and the policy is `prefer` only as the default of an upgraded swarm. Such a task
+   * leaves a home that is Down, but a drain must not leave its data behind.
+   */
   #isDrainedUnasked({ home }: Volume): boolean {
     const { view } = this.#context;
     const node = view.table("node").get(home);
@@ -333,12 +346,16 @@ class Decision {
     return cause === "unavailable" || cause === "affinity" || (cause === "full" && this.#isStoppingOn(nodeId));
   }
 
-  /** Whether a move failed, or took the data from the slot's last node and found no further node. */
+  /**
+   * Whether a failed move leaves the slot at its present home, even if it has never run there. Either a move to some
+   * node failed (`failure.to`), or the data came from the slot's last node and no further node could take it.
+   */
   #hasArrived(row: Volume): boolean {
     const lastId = this.#last?.nodeId ?? "";
     return row.failure !== undefined && (row.failure.to !== "" || (lastId !== row.home && hasBeenOn(row, lastId)));
   }
 
+  /** Whether the task that this one replaces has yet to stop on the node, which will free its resources. */
   #isStoppingOn(nodeId: string): boolean {
     const { view, task } = this.#context;
     const predecessor = task && predecessorOf(view, task);
@@ -365,6 +382,8 @@ class Decision {
     if (targetNodeOf(this.#context.task) !== undefined) return undefined;
     const { nodes, group, nowMs } = this.#context;
     const local = [...this.inputs.locations.values()].filter(({ isShared }) => !isShared);
+    // The first of these gives the preferred node: the task whose anonymous volumes a job borrows, the container that
+    // the task takes over, and the slot's last task.
     const ownerTask = ownerTaskOf(this.#context.view, this.#user.serviceId);
     const containerNode = this.#context.task?.identity?.nodeId || undefined;
     const lastId = ownerTask?.nodeId ?? containerNode ?? (this.#isRebalanced() ? undefined : this.#last?.nodeId);

@@ -151,9 +151,11 @@ function rowForFirstStart({ view, user, data, node }: Start, inputs: DecisionInp
   const isDirectory = isBindDirectory(data.id);
   // Only directories have homes. The task still stays with its file, as with a file that the node has.
   if (isDirectory && syncsOneFile(view, user.spec, data.id)) return undefined;
+  // An existing directory may belong to the host, so it gets a home only if it is *adopted* as this task's data.
   const isAdopted = isDirectory && adoptsDirectory(view, user, node, inputs.directories.get(data.id));
   if (isDirectory && !isAdopted && (copyNodeIds.includes(node.id) || silent.includes(node.id))) return undefined;
   const unasked = silent.filter((id) => id !== node.id);
+  // `optionalCopy` lets the task start although the home does not have the data yet.
   const homed = { ...newVolumeRow(view, user, { id: data.id, home: node, silent: unasked }), copy: optionalCopy };
   const row = withSplitCopies(view, withStale(view, homed, copyNodeIds));
   if (isAdopted) return { row };
@@ -166,12 +168,14 @@ function rowForFirstStart({ view, user, data, node }: Start, inputs: DecisionInp
 
 function rowForLaterStart(start: Start, row: Volume, { blocker }: DecisionInputs): RowUpdate {
   const { view, user, data, node, task } = start;
+  // A further replica of a scaled-up service is not tied to the home, so its node is listed as having a copy.
   if (!isBoundToHome(view, user, data, row)) {
     // The replica may write before the leader learns of its start, and may never be seen running.
     const isCache = hasChosenPrefer(user.spec, view.cluster) || !isDataSource(data.id);
     const state = isCache ? "superseded" : "replica";
     return { row: copyTransitions.copyFound(row, view.table("node"), [node.id], { state }) };
   }
+  // A user has forgotten the data, so it starts empty on this node.
   if (row.home === "") return { row: { ...withChosenHome(view, withOwner(start, row), node), copy: optionalCopy } };
   if (row.home === node.id) {
     const kept = withChosenHome(view, withOwner(start, row), node);
@@ -179,6 +183,7 @@ function rowForLaterStart(start: Start, row: Volume, { blocker }: DecisionInputs
     const loss = `${dataName(row.id)} ${lossText(row, nodeName(node))}`;
     return { row: { ...kept, copy: optionalCopy }, warning: `${taskName(user)} started without its data: ${loss}` };
   }
+  // The task was placed away from its home. `blocker` says why.
   const why = blocker?.text ?? homesText(view, [row]);
   const warning = `${taskName(user)} was placed on ${nodeName(node)} without its data: ${why}`;
   const isLost = blocker?.cause === "down" || blocker?.cause === "drained" || blocker?.cause === "removed";
@@ -210,7 +215,10 @@ function isSuperseded({ view, task }: Start, { home }: Volume): boolean {
   return !isWanted(task) && [...slot].some((other) => other.nodeId === home && isWanted(other) && isOnNode(other));
 }
 
-/** A writer becomes the owner once the former owner is gone. A job that fills a volume yields to a service. */
+/**
+ * The row's `service` and `slot` are the data's *owner*. A writer becomes the owner once the former owner is gone. A
+ * job that fills a volume yields to a service.
+ */
 function withOwner({ view, user, data }: Start, row: Volume): Volume {
   const owner = ownerSpec(view, row);
   const isOwner = row.service === user.serviceName;
@@ -236,7 +244,10 @@ function takesOverHome({ view, user, data }: Start, row: Volume, isLost: boolean
   return isLost && !isJob(user.spec) && dataPolicyOf(owner, view.cluster) === "prefer";
 }
 
-/** Also a writer that waits for the home, because it would start on the new home without its data. */
+/**
+ * Whether another service writes this data, and lacks the policy `prefer`. Its task counts if it is on the home or
+ * still waits for a node, because it would start on the new home without its data.
+ */
 function hasStrictWriter(view: View, { serviceId }: DataUser, row: Volume): boolean {
   const isWriter = (task: Task): boolean => {
     if (!isWanted(task) || isTerminal(stateOf(task)) || (task.nodeId !== "" && task.nodeId !== row.home)) return false;

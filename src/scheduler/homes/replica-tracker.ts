@@ -37,12 +37,13 @@ interface Question {
   readonly nodeId: string;
   /** An ID is taken out if a task with that data comes or goes on the node meanwhile. */
   readonly ids: Set<string>;
+  /** Whether the node walks the files of each copy, to find out whether it has writes. */
   readonly measure: boolean;
 }
 
 interface Answer extends Question {
   readonly copies: readonly VolumeCopy[];
-  /** By the leader's clock. */
+  /** The time of a copy's last change, by the leader's clock. */
   readonly changedMs: (copy: VolumeCopy) => number;
 }
 
@@ -92,6 +93,7 @@ export class ReplicaTracker {
     } else if (change.table === "replicaCopies") {
       if (change.row === undefined) for (const ids of this.#measured.values()) ids.delete(change.id);
       else if (change.previous === undefined) this.#audit();
+      // Asks the nodes whose copy has writes of a replica that has left.
       else for (const nodeId of staleNodesOf(departedAsRow(change.row))) this.#due.add(nodeId);
     }
   }
@@ -170,6 +172,8 @@ export class ReplicaTracker {
     const mounted = new Set(tasks.flatMap((task) => followedIdsOf(store, task)));
     const idle = [...store.table("replicaCopies").all()].filter(({ id }) => !mounted.has(id));
     const unmeasured = idle.filter((row) => !this.#measured.get(nodeId)?.has(row.id) && isInDoubt(store, row, nodeId));
+    // Only data that no task on this node mounts is asked about. Copies in doubt are measured first. Otherwise the node
+    // only confirms that the listed copies still exist.
     const rows = unmeasured.length > 0 ? unmeasured : idle.filter((row) => replicaNodesOf(row).includes(nodeId));
     if (rows.length === 0) return;
     const question = { nodeId, ids: new Set(rows.map(({ id }) => id)), measure: unmeasured.length > 0 };
@@ -202,7 +206,10 @@ function phaseOf(task: Task | undefined): string {
   return task ? `${task.nodeId} ${isWanted(task)} ${isTerminal(stateOf(task))}` : "";
 }
 
-/** Whether the node's files decide about a problem. Any host may have a directory, so only a lost one is searched for. */
+/**
+ * Whether the node's copy must be measured. A listed copy must if its replica has left. An unlisted node may be a host
+ * that has joined again. But any host may have a directory, so that is searched for only while a listed node is lost.
+ */
 function isInDoubt(view: View, row: ReplicaCopies, nodeId: string): boolean {
   const listed = replicaNodesOf(row);
   if (listed.includes(nodeId)) return namedCopyOn(departedAsRow(row), nodeId) !== undefined;
@@ -216,6 +223,7 @@ function withAnswer(
   changedMs: Answer["changedMs"],
 ): ReplicaCopies {
   if (copy?.containers.some(({ isRunning }) => isRunning) && replicaNodesOf(row).includes(nodeId)) return row;
+  // With `mountedAt`, the directory had files before its first mount, so only a later change counts as a write.
   return copy && mayHaveWrites(copy) && (!row.mountedAt || changedMs(copy) >= millis(row.mountedAt))
     ? replicaTransitions.copyFound(row, nodeId)
     : replicaTransitions.copyRemoved(row, nodeId);
@@ -224,6 +232,7 @@ function withAnswer(
 function mayHaveWrites(copy: VolumeCopy): boolean {
   const { name, driver, options, usage, isShared, isFile, laid } = copy;
   if (isShared || !isLocalVolume(driver, options)) return false;
+  // `laid.isUnchanged`: the directory has only the project files that Skep has synced there.
   if (isBindDirectory(name)) return !isFile && !isBlankDirectory(copy) && !laid?.isUnchanged;
   return usage === undefined || usage.isPartial || usage.files > 0;
 }

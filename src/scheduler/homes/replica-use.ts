@@ -55,11 +55,13 @@ export function updateReplicaCopies(tx: Transaction, id: string, change = (row: 
   if (stored === undefined && reasons.length === 0) return;
   const row = stored ?? firstCopiesOf(tx, id, reasons.includes("checkout"));
   const next = replicaTransitions.useChanged(change(row), nodes, use);
+  // Data is a *cache* if all its services are global or have the policy `prefer`. Its copies need no protection.
   if (homed && !use.isCache) {
     const merged = withReplicaCopies(homed, nodes, next);
     if (!deepEqual(merged, homed)) tx.put("volume", merged);
   }
-  // The copy of a checkout's last replica may have no writes. checkout-writes.ts lists it again once it has some.
+  // In a *checkout*, a project's directory that already had files (`mountedAt`), the copy of the last replica may have
+  // no writes. checkout-writes.ts lists it again once it has some.
   const isUnproven = (nodeId: string) => next.mountedAt && reasons.length === 0 && use.writing.includes(nodeId);
   if (homed || replicaNodesOf(next).every(isUnproven)) tx.delete("replicaCopies", id);
   else if (!deepEqual(next, stored)) tx.put("replicaCopies", next);
@@ -75,6 +77,8 @@ function startsCopies(view: View, task: Task, id: string): "new" | "checkout" | 
   const data = sharedDataOf(spec, task.serviceId).find((each) => each.id === id);
   if (!data || data.isOnlyCopy || lastingRowOf(view, id) || hasChosenPrefer(spec, view.cluster)) return undefined;
   if (!isBindDirectory(id)) return data.directory === undefined ? "new" : undefined;
+  // `localFolders` are the directories that the task writes on its node's own disk. `filledFolders` had content there
+  // when the task was placed.
   if (!task.localFolders.includes(id)) return undefined;
   if (data.directory !== undefined && !task.filledFolders.includes(id)) return "new";
   const isCheckout = isProjectPath(view, stackOf(spec) ?? "", id) && !isUserHome(id);
@@ -93,7 +97,7 @@ function lastingRowOf(view: View, id: string): Volume | undefined {
   return row && !hasProvisionalHome(row) ? row : undefined;
 }
 
-/** A job ends, so its node says nothing about the copies that the tasks see. */
+/** Which nodes write the data, and whether any service needs its copies. Jobs do not count, because they end. */
 function useOf(view: View, id: string): { use: ReplicaUse & { isCache: boolean }; writers: readonly Task[] } {
   const users = [...view.table("service").all()].flatMap((service) => {
     const spec = specOf(view, service);

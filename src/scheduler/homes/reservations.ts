@@ -21,7 +21,7 @@ import { lastPlacedTask } from "./history.ts";
 
 type SlotOfService = Pick<Task, "serviceId" | "slot">;
 
-/** By node, the task whose needs are kept free there for the slot. */
+/** By node, the task whose needs are kept free there for the slot. A *home* is the node that stores a volume. */
 export function reservedRoomOf(view: View, { serviceId, slot }: SlotOfService): ReadonlyMap<string, Task> {
   const tasks = [...view.table("task").by("slot", slotKey(serviceId, slot, ""))];
   // A task that has ended is wanted until the orchestrator replaces it.
@@ -35,10 +35,13 @@ export function reservedRoomOf(view: View, { serviceId, slot }: SlotOfService): 
   const next = { ...current, revision: service.revision };
   for (const row of last === undefined ? [] : boundVolumesOf(view, current)) {
     const { home, move, arrival } = row;
+    // The slot last ran at home, and keeps what that task took. Otherwise it keeps what its next task will take, if no
+    // placed task is left in its history, or if the data has moved here from its last node.
     if (last?.nodeId === home) room.set(home, last);
     else if (last === current ? current.nodeId === "" : staleNodesOf(row).includes(last?.nodeId ?? ""))
       room.set(home, next);
     if (move !== undefined && move.to !== home) room.set(move.to, next);
+    // The data has just moved, and returns to its former home if the tasks cannot start on the new one.
     if (arrival !== undefined) room.set(arrival.from, next);
   }
   for (const task of tasks) if (isOnNode(task)) room.delete(task.nodeId);
@@ -124,6 +127,7 @@ export class Reservations {
     if (info === undefined || needs.cpus + needs.memory + needs.hostPorts.length + needs.generic.length === 0)
       return [];
     const generic = claimGeneric(info.freeGeneric, needs.generic).claimed;
+    // A placeholder takes the resources. It is not active, so it does not count as a task for spreading.
     const occupant = {
       taskId: `reserved ${key} ${nodeId}`,
       serviceId: task.serviceId,

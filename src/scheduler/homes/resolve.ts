@@ -141,7 +141,10 @@ function resolveNewVolume(view: View, { id, task }: HomeQuery, evidence: Evidenc
   const user = dataUserOf(view, task);
   const isOnlyCopy = user.data.some((data) => data.id === id && data.isOnlyCopy);
   const { nodeCopies, silent, waitedMs } = evidence;
+  // Where a wrong guess costs little, responsive nodes get one second to answer, and other nodes are not awaited.
   const isBriefWaitOver = waitedMs >= surveyTickMs || !silent.some(isResponsive);
+  // `isOnlyCopy`: the data gets a home, usually because only this slot writes it. `isMeasured`: the answers have each
+  // copy's last write.
   if (!isOnlyCopy && evidence.isMeasured) return resolveForReader(evidence);
   const host = stateOf(task) === TaskState.RUNNING ? view.table("node").get(task.nodeId) : undefined;
   // A task that already runs on a directory can give it a home. A new task does so when it is placed (record.ts).
@@ -151,6 +154,7 @@ function resolveNewVolume(view: View, { id, task }: HomeQuery, evidence: Evidenc
     return resolution(evidence, true, { row: withSplitCopies(view, row) });
   }
   if (!isOnlyCopy || (isBindDirectory(id) && nodeCopies.length > 0)) return resolution(evidence, isBriefWaitOver);
+  // The *required* node is the one on which Docker ran the slot before a migration.
   const required = isBindDirectory(id) ? undefined : firstRequiredNode(view, task);
   const own = isBindDirectory(id) ? undefined : (required ?? nodeThatUsed(view, task, id));
   const ownCopy = nodeCopies.find(({ node }) => node === own)?.copy;
@@ -160,6 +164,7 @@ function resolveNewVolume(view: View, { id, task }: HomeQuery, evidence: Evidenc
     // The slot may never have run on its required node.
     const copy = required !== undefined && ownCopy === undefined ? optionalCopy : undefined;
     const homed = { ...newVolumeRow(view, user, { id, home: node, silent: unasked }), copy };
+    // Under the policy `prefer`, the other copies are merely stale. Otherwise those with files are protected.
     const isCache = hasChosenPrefer(user.spec, view.cluster);
     const found = isCache ? withStale(view, homed, nodeIdsOf(nodeCopies)) : withForeignCopies(view, homed, nodeCopies);
     const row = withSplitCopies(view, found);
@@ -218,6 +223,7 @@ function resolveAfterRestore(view: View, saved: Volume, evidence: Evidence): Hom
   const unasked = [...silent.map(({ id }) => id), ...(isRemoved ? [row.home] : [])];
   // A restored manager may have the id of the old one, on a host that may never have had the data.
   const isGone = evidence.copies.has(row.home) && evidence.copies.get(row.home) === undefined;
+  // A copy that `isReceiving` is a standby: it gets snapshots from the home, and so lags behind.
   const current = nodeCopies.filter(({ copy }) => !copy.pool?.isReceiving);
   const candidates =
     row.home === "" || isGone ? current.filter(({ node }) => !staleNodesOf(row).includes(node.id)) : current;
@@ -225,6 +231,7 @@ function resolveAfterRestore(view: View, saved: Volume, evidence: Evidence): Hom
     ({ node, copy }) => isNewerNamesake(view, row, node) && !isFromEarlierDisk(row, copy),
   );
   const home = unasked.includes(row.home) ? lastWritten(rejoined) : lastWritten(candidates, row.home);
+  // The backup may predate the data's first use. So the data is required from here on, and no task starts empty.
   const kept =
     mayStartEmpty(row) || row.copy === undefined ? { ...row, copy: { state: HomeCopyState.PRESENT, mark: "" } } : row;
   const homed = home === undefined ? kept : withRestoredHome(view, kept, home, nodeCopies);
@@ -275,9 +282,10 @@ function homeAfterRejoin(view: View, row: Volume, { nodeCopies }: Evidence): Row
   if (home === undefined) return undefined;
   const nodes = view.table("node");
   const former = nodes.get(row.home)?.status;
+  // It is the same host if the former node was removed or has left, or had the same address.
   if (former === undefined || former.hasLeft || former.addr === home.status?.addr)
     return { row: copyTransitions.homeChanged(row, nodes, { by: "rejoin", to: home.id }) };
-  // The stamps miss a very recent snapshot, so the former home may have later writes.
+  // It may be a clone from a snapshot too recent for `isFromEarlierDisk`, so the former home may have later writes.
   const since = nodeCopies.find(({ node }) => node === home)?.copy.usage?.lastWrite;
   const warning = `${dataName(row.id)} now has its home on the ${nodeName(home)} at ${home.status?.addr}, but the one at ${former.addr} never left the swarm. If the new host is a clone, the tasks lack the writes since its snapshot`;
   return { row: copyTransitions.homeChanged(row, nodes, { by: "takeover", to: home.id, since }), warning };
@@ -332,6 +340,7 @@ function withForeignCopies(view: View, row: Volume, nodeCopies: readonly NodeCop
   return withStale(view, next, nodeIdsOf(nodeCopies));
 }
 
+/** The row with exactly these nodes listed as `unasked`. */
 function withSilent(view: View, row: Volume, silent: readonly string[]): Volume {
   return copyTransitions.copyExamined(row, view.table("node"), { of: "nodes", silent });
 }
@@ -357,6 +366,7 @@ function isInUse({ containers }: VolumeCopy): boolean {
 
 function mayReturn(node: Node, { nowMs }: Evidence): boolean {
   const isLongDown = node.status?.state === NodeState.DOWN && nowMs - millis(node.status.since) > longDownMs;
+  // A node at level 0 has never announced its version, so it is not awaited.
   return nodeLevel(node) > 0 && !isLongDown;
 }
 

@@ -7,7 +7,10 @@ import { copyTransitions, hasChosenPrefer, namedCopyOn, sharedDataOf, staleNodes
 import { dataUserOf, taskSpecOf, type View } from "../../store/index.ts";
 import type { DecisionInputs } from "./decision.ts";
 
-/** The rows that do not know yet that the task writes a copy away from their home. Each comes with that change. */
+/**
+ * The volume rows that do not list the task's node yet as having a replica's copy, each with that copy added. A row's
+ * *home* is the node that is recorded as storing the data.
+ */
 export function rowsSplitBy(view: View, task: Task): readonly Volume[] {
   return splittingIdsOf(view, task).flatMap((id) => {
     const row = view.table("volume").get(id);
@@ -39,6 +42,10 @@ export function localDirectoriesOn(
   });
 }
 
+/**
+ * The IDs of the data that the task and its fellow replicas write under one name. Empty under the policy `prefer`, with
+ * which a user accepts the loss of such copies.
+ */
 function splittingIdsOf(view: View, task: Task): readonly string[] {
   const shared = task.serviceId === "" ? [] : sharedDataOf(taskSpecOf(view, task), task.serviceId);
   if (shared.length === 0 || hasChosenPrefer(dataUserOf(view, task).spec, view.cluster)) return [];

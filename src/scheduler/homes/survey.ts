@@ -40,8 +40,10 @@ interface Lookup {
   /** The nodes whose answer is awaited. */
   readonly awaited: Set<string>;
   readonly sinceMs: number;
+  /** When the lookup is dropped. */
   untilMs: number;
   readAtMs: number;
+  /** A decision has used the answers. The nodes are not asked again, and the answers only serve as a cache. */
   isConcluded: boolean;
   /** A search for the data's home is still waiting for a node. */
   isKeptOpen?: boolean;
@@ -87,6 +89,7 @@ export class Survey {
     };
   }
 
+  /** Notes that a task with this data was placed on the node, which is about to have a copy. The first node counts. */
   expect(id: string, nodeId: string): void {
     const lookup = this.#lookups.get(id);
     if (lookup === undefined || lookup.expectedOn !== undefined) return;
@@ -107,7 +110,7 @@ export class Survey {
     this.conclude(id);
   }
 
-  /** Ends a lookup. A decision has used the answers. */
+  /** Stops asking, because a decision has used the answers. */
   conclude(id: string): void {
     const lookup = this.#lookups.get(id);
     if (lookup === undefined || lookup.isConcluded || lookup.isKeptOpen) return;
@@ -115,7 +118,7 @@ export class Survey {
     lookup.untilMs = this.#modules.clock.monotonic() + cacheTtlMs;
   }
 
-  /** Opens a lookup again. A decision needs more answers, or more time. */
+  /** Resumes asking, because a decision needs more answers or more time. */
   prolong(id: string): void {
     const lookup = this.#lookups.get(id);
     if (!lookup?.isConcluded) return;
@@ -124,7 +127,7 @@ export class Survey {
     this.#unsent.add(lookup);
   }
 
-  /** Drops a lookup. The answers are out of date. */
+  /** Drops a lookup whose answers are out of date. */
   forget(id: string): void {
     this.#lookups.delete(id);
   }

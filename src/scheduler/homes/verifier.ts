@@ -119,7 +119,10 @@ export class Verifier {
     );
   }
 
-  /** Whether a task may rely on the row now. Otherwise the home is asked, and `onUpdate` follows. */
+  /**
+   * Whether a task may rely on the row now. Otherwise the *home*, the node that stores the data, is asked, and
+   * `onUpdate` follows. A home that cannot be asked delays no task here.
+   */
   isCurrent(row: Volume): boolean {
     if (!this.#canAsk(row, row.home) || this.#isLeftToMover(row)) return true;
     const confirmed = this.#confirmed.get(row.id);
@@ -214,6 +217,7 @@ export class Verifier {
   #noteRow(id: string, row: Volume | undefined, previous: Volume | undefined): void {
     if (row === undefined || !mayStartEmpty(row)) this.#used.delete(id);
     if (row === undefined) this.#confirmed.delete(id);
+    // The home has never reported on this data, or a move has just ended.
     else if (!mayStartEmpty(row) && (row.copy === undefined || previous?.move) && !row.move) this.#due.add(id);
     if (row) this.#inventory.noteRow(row);
     this.#timer ??= this.#modules.clock.after(tickMs, () => this.#tick());
@@ -234,6 +238,7 @@ export class Verifier {
       // The engine makes a volume with the container, but a bind-mounted directory only at its start.
       const isUsed = isBindDirectory(row.id) ? hasStarted : hasNewContainer;
       const isVerified = row.copy !== undefined && !mayStartEmpty(row);
+      // A use matters only while the data has yet to be verified. Without a use, a rejection matters.
       const isNews = isUsed ? !isVerified : isRejected;
       if (row.home !== task.nodeId || !isNews) continue;
       if (isUsed && mayStartEmpty(row)) this.#used.set(row.id, row.home);
@@ -258,6 +263,7 @@ export class Verifier {
     const { store } = this.#modules;
     const isNamed = namedIn(store);
     this.#mustReview = false;
+    // Data that a service names should be required, and other data should allow an empty start. Ask where they differ.
     for (const row of store.table("volume").all()) if (isNamed(row) === mayStartEmpty(row)) this.#due.add(row.id);
   }
 
@@ -298,6 +304,7 @@ export class Verifier {
     const [{ row, nodeId }] = questions as [Question];
     for (const each of questions) this.#open.add(`${nodeId} ${each.row.id}`);
     const query = { names: questions.map((each) => each.row.id), nodeIds: [nodeId], isBrief: true };
+    // A *mark* is a random ID that tells a volume from a later one with the same name.
     const marks = questions.flatMap((each) => each.row.copy?.mark || []);
     const slow = this.#modules.clock.after(slowMs, () => {
       if (!this.#isStopped) for (const each of questions) this.#modules.onUpdate(each.row.id);
@@ -328,8 +335,8 @@ export class Verifier {
     const copy = answer.copies.find(({ name }) => name === row.id);
     if (nodeId !== row.home) return putRow(tx, withOlderCopy(tx, row, nodeId, copy, nowMs), wallTime(nowMs));
     if (!answer.keepsData) return [];
-    // Every node reaches data on a network file system, so it needs no home. Nor has a sent file the home of the empty
-    // directory that it replaced.
+    // Every node reaches data on a network file system, so it needs no home. Neither does a synced project file
+    // (`laid`) that has replaced an empty directory.
     if (copy?.isShared || (copy?.isFile && copy.laid)) {
       tx.delete("volume", row.id);
       return [];

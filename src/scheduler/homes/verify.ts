@@ -42,31 +42,34 @@ export interface HomeAnswer {
 /** `isNamed`: a service names the data now. */
 export function verifiedCopy(view: View, row: Volume, answer: HomeAnswer, isNamed: boolean): HomeCopy | undefined {
   const { copy, isRemoved, wasUsed } = answer;
+  // A *mark* is an ID that tells a volume from a later one with the same name.
   const known = row.copy?.mark ?? "";
-  // The task that has the files still mounts another volume.
+  // The files are still in anonymous volumes, and only the service's next task moves them into this one.
   const awaitsFiles = !!row.keptAt?.from.length;
-  // A directory for sockets, such as /run/php, is gone after each reboot.
-  const isFree = isRemoved || !isDataSource(row.id) || (mayStartEmpty(row) && !(wasUsed && isNamed && !awaitsFiles));
+  // The data may be absent if a user has removed it, or if no task has used it yet. So may a directory for sockets,
+  // such as /run/php, which is gone after each reboot.
+  const mayBeAbsent =
+    isRemoved || !isDataSource(row.id) || (mayStartEmpty(row) && !(wasUsed && isNamed && !awaitsFiles));
   // An earlier release did not note when the last service left.
   const isOldOrphan = row.copy === undefined && !isNamed;
   if (copy === undefined) {
-    if (isFree || isOldOrphan) return { ...optionalCopy, isAbsent: true };
+    if (mayBeAbsent || isOldOrphan) return { ...optionalCopy, isAbsent: true };
     return row.copy === undefined && isAboutToCreate(view, row)
       ? undefined
       : { state: HomeCopyState.MISSING, mark: known };
   }
-  if (!isFree && isAnotherCopy(row, copy)) return { state: HomeCopyState.REPLACED, mark: known };
+  if (!mayBeAbsent && isAnotherCopy(row, copy)) return { state: HomeCopyState.REPLACED, mark: known };
   return {
     state: isNamed ? HomeCopyState.PRESENT : HomeCopyState.OPTIONAL,
-    mark: copy.mark ?? (isFree ? "" : known),
+    mark: copy.mark ?? (mayBeAbsent ? "" : known),
     ...(row.copy?.diskStamp !== undefined && { diskStamp: row.copy.diskStamp }),
   };
 }
 
 /** Whether the home has another copy than the row knows. */
 function isAnotherCopy(row: Volume, copy: VolumeCopy): boolean {
-  // Without marks, a copy that follows a loss is a new one. A directory that has content again was mounted or put back.
-  // A move into a pool changes a directory's mark.
+  // A directory that has content was mounted or put back, and a move into a pool changes a directory's mark. So neither
+  // counts as another copy. Without marks to compare, any copy that follows a loss is a new one.
   if (isBindDirectory(row.id) && (copy.pool || !isBlankDirectory(copy))) return false;
   return row.copy?.mark && copy.mark !== undefined ? copy.mark !== row.copy.mark : isCopyLost(row);
 }
@@ -116,12 +119,14 @@ export function withOlderCopy(
   nowMs: number,
 ): RowUpdate {
   const usage = copy?.usage;
+  // The time of the last write. `idleMs`, the time since then, is right even if the node's clock is wrong.
   const writtenMs = usage?.idleMs === undefined ? usage?.lastWrite && millis(usage.lastWrite) : nowMs - usage.idleMs;
   const at = writtenMs === undefined ? undefined : wallTime(writtenMs);
   const nodes = view.table("node");
   const dated = isOutOfReach(view, row)
     ? copyTransitions.copyExamined(row, nodes, { of: "lastWrite", nodeId, at })
     : withSuspects(row, nodes);
+  // The home lacks whatever this node wrote after `sinceMs`. Undefined: this copy does not have to be examined.
   const sinceMs = examinedSinceMs(dated, nodeId);
   if (sinceMs === undefined) return { row: dated };
   const examined = (isDiverged: boolean): Volume =>
@@ -137,6 +142,7 @@ export function withOlderCopy(
   const isNewer = changedMs > sinceMs;
   if (isNewer || usage === undefined || usage.isPartial)
     return { row: examined(true), warning: lossWarning(view, examined(true), isNewer && sinceMs > 0) };
+  // A running container may still write, so its copy stays unexamined.
   return { row: copy.containers.some(({ isRunning }) => isRunning) ? dated : examined(false) };
 }
 
