@@ -54,7 +54,7 @@ const codes: Readonly<Record<TableName, TableCode>> = {
 };
 const names = new Map(Object.entries(codes).map(([name, code]) => [code, name as TableName]));
 
-/** The wire form of a change in a swarm of this level. */
+/** The wire form of a change. `level` is the version of the stored format that all managers can read. */
 export function encodeChange(change: Change, level: number): ChangeMessage {
   switch (change.kind) {
     case "put":
@@ -95,7 +95,8 @@ export function encodeRow(table: TableName, row: AnyRow, level: number): Row {
 export function decodeRow(message: Row): { table: TableName; row: AnyRow } {
   invariant(message.row !== undefined, "a row has a table");
   const { row } = message;
-  // Decoded bytes are a view of their entry or chunk. Each page of the trail would keep a whole one in memory.
+  // Decoded bytes are a view of their whole log entry or snapshot chunk. Without a copy, each page of the audit trail
+  // would keep one of those in memory.
   if (row.$case === "audit")
     return { table: "audit", row: { ...row.value, records: asBuffer(new Uint8Array(row.value.records)) } };
   return { table: row.$case, row: upgraded(row.$case, row.value) };
@@ -108,13 +109,14 @@ const unversionedTables: readonly TableName[] = ["audit", "journalEvent", "journ
  * locks a stack, does not, so that a read or a refusal never changes the `Version.Index` of the next object.
  */
 export function advancesVersion(changes: readonly Change[]): boolean {
-  let isAside = false;
+  let hasUnversionedChange = false;
   for (const change of changes) {
     if (change.kind === "status" || (!unversionedTables.includes(change.table) && change.table !== "request"))
       return true;
-    isAside ||= change.table !== "request";
+    hasUnversionedChange ||= change.table !== "request";
   }
-  return !isAside && changes.length > 0;
+  // A `request` row only remembers the answer to an API call. It advances the version if nothing else was written.
+  return !hasUnversionedChange && changes.length > 0;
 }
 
 /** The task with a new status. A status change becomes a row only here. */

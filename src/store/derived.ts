@@ -7,8 +7,9 @@ import { type TableName, tableNames } from "./schema.ts";
 import type { View } from "./view.ts";
 
 interface Known<T> {
+  /** The view that `compute` gets. It adds each table that is read to `read`. */
   readonly noting: View;
-  /** The `writes` of each table that was read. */
+  /** For each table that was read, its count of writes at that time. Another count means that it has changed. */
   readonly read: Map<TableName, number>;
   readonly results: Map<string, T>;
 }
@@ -37,6 +38,7 @@ function newKnown<T>(view: View): Known<T> {
   const noting = {
     table,
     get cluster() {
+      // Called only to note the read. The version depends on every table, so it notes them all.
       table("cluster");
       return view.cluster;
     },

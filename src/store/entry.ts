@@ -26,6 +26,7 @@ export class ChangeTooLarge extends SwarmError {
  */
 export const entrySharedMax = 500;
 
+/** The protobuf tag of `Entry.transactions`: field 3, length-delimited. It lets encoded transactions be appended. */
 const transactionsTag = (3 << 3) | 2;
 
 /** The wire form of one transaction. */

@@ -10,7 +10,10 @@ export interface AddressConflict {
   readonly network: Network;
   /** One sentence without its full stop. */
   readonly message: string;
-  /** The address is in quarantine, or the same deploy may take it from another service of the stack. */
+  /**
+   * Whether the conflict may end by itself: the address was released a moment ago, or the same deploy may take it from
+   * another service of the stack.
+   */
   readonly mayPass: boolean;
 }
 
@@ -26,6 +29,7 @@ export function addressConflictsOf(view: View, serviceId: string, spec: ServiceS
     if (unusable) return conflict(unusable);
     const row = view.table("address").get(`${target}/${ip}`);
     if (!row?.owner || row.owner.value === serviceId) return [];
+    // A released address keeps its row for a while, with `endedAt`, before it is given out again.
     if (row.owner.$case !== "serviceId")
       return row.endedAt
         ? conflict("it was released less than a minute ago", true)
@@ -48,6 +52,7 @@ export function addressConflictWarnings(view: View, serviceId: string, spec: Ser
 }
 
 function unusableReason(ip: string, { spec, allocation, driver }: Network): string | undefined {
+  // Only overlay networks have a spec.
   if (!spec) return `a ${driver} network has no virtual IPs`;
   return unusableAddressReason(ip, {
     subnet: "",

@@ -44,6 +44,7 @@ function chainOf(path: string): readonly string[] {
 /** The keys of all that the first slot mounts, under each name that a reader of the spec may give it. */
 export function dataKeys({ spec, serviceId }: Revision): readonly string[] {
   if (spec === undefined) return [];
+  // A mount's source may be a template with the service's ID. Callers expand it with the ID, the name or neither.
   const uses = [serviceId, spec.annotations?.name, undefined].flatMap((id) => dataUsesOf(spec, id));
   const ids = uses.flatMap(({ id, mount }) => [id, boundDirectoryOf(mount.volume?.driver?.options ?? {}) ?? id]);
   const directories = [...new Set(ids)].filter(isBindDirectory);
@@ -63,12 +64,16 @@ export const anyTemplate = "template";
 /** The key of a `pre_start` step, which mounts the retained volumes of its service. */
 export const stepKey = (service: string): string => `step ${service}`;
 
-/** Two stacks may run the same service only if their specs share one of these keys. */
+/**
+ * Keys that find a service's possible *twin*, the same service in another stack. Twins have the same key in their
+ * Compose files, or the same program and command.
+ */
 export function twinKeys(spec: ServiceSpec): readonly string[] {
   const { command, args } = spec.task?.container ?? {};
   return [`key ${keyOf(spec)}`, `run ${JSON.stringify([programOf(spec), command, args])}`];
 }
 
+/** The last part of the image's name: `postgres` for `docker.io/library/postgres:17`. */
 export function programOf({ task }: ServiceSpec): string {
   const image = task?.container?.image ?? "";
   return lastNameOf(parseImage(image)?.path ?? image);
@@ -80,7 +85,7 @@ export function keyOf(spec: ServiceSpec, name = spec.annotations?.name ?? ""): s
   return name.startsWith(prefix) ? name.slice(prefix.length) : name;
 }
 
-/** Each name, and `<` with the wildcard over it. */
+/** Each site has two keys, such as `a.example.com` and `<*.example.com`. */
 export function siteKeys({ spec }: Revision): readonly string[] {
   return (spec ? siteClaimsOf(spec) : []).flatMap(({ name }) => [name, belowKey(wildcardOver(name))]);
 }

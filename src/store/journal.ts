@@ -65,6 +65,7 @@ export function addToJournal(
   const { lastNumber = 0, droppedMs = {} } = journalHeadOf(tx) ?? {};
   const dropped = ofKind.length >= journalEventsMax[happening.kind] ? leastNeeded(ofKind, nowMs) : undefined;
   if (dropped) tx.delete("journalEvent", dropped.id);
+  // `droppedMs` remembers, by kind, the time of the newest event that was deleted. The journal is incomplete before it.
   const untilMs = Math.min(nowMs, Math.max(dropped?.lastMs ?? 0, droppedMs[event.kind] ?? 0));
   const changes = {
     lastNumber: lastNumber + 1,
@@ -116,6 +117,7 @@ function leastNeeded(events: readonly JournalEvent[], nowMs: number): JournalEve
   const timeOf = ({ lastMs }: JournalEvent): number => sortableMs(lastMs, nowMs);
   const oldestFirst = events.toSorted((a, b) => timeOf(a) - timeOf(b) || Number(a.id) - Number(b.id));
   const expired = oldestFirst.find(({ lastMs }) => lastMs < nowMs - journalDaysMs);
+  // All previews count as one object, so that many short-lived ones cannot push out the other objects.
   const byObject = Map.groupBy(oldestFirst, (event) => (event.isOfPreview ? "" : event.objectName));
   return expired ?? [...byObject.values()].reduce((a, b) => (b.length > a.length ? b : a))[0];
 }

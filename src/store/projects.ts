@@ -14,7 +14,7 @@ export function projectOf(view: View, name: string): Project {
   return view.table("project").get(name) ?? Project.fromPartial({ id: name });
 }
 
-/** The config that stands for the record. While it exists, the project outlives its services. */
+/** The swarm config that represents the project's record. While it exists, the project outlives its services. */
 export function projectConfigOf(view: View, name: string): Payload | undefined {
   return [...view.table("config").by("name", nameKey(projectConfigName(name)))]
     .sort((a, b) => b.number - a.number)
@@ -46,10 +46,13 @@ export function isExternalVolume({ externalVolumes }: Project, name: string): bo
  */
 export function imagesOfProjects(view: View, { withChosen }: { readonly withChosen: boolean }): ReadonlySet<string> {
   const ids = [...view.table("project").all()].flatMap(({ builds, removedServices, files }) => {
+    // An ID is `REPOSITORY@DIGEST`, so the map keeps the last build of each repository.
     const chosen = new Map(builds.flatMap(storedIdOf).map((id) => [id.split("@", 1)[0], id]));
     return [
       ...(withChosen ? chosen.values() : []),
       ...removedServices.flatMap(storedIdOf),
+      // Each version of a synced directory is stored as an image. A pending one belongs to a deploy that has not
+      // converged.
       ...files.flatMap(({ version, isPending }) => (isPending ? [] : version)),
     ];
   });
@@ -67,14 +70,16 @@ export function syncedFilesOf(spec: ServiceSpec | undefined): ReadonlyMap<string
 }
 
 /**
- * The versions that a task with this spec claims: its own while their deploy is in progress or has failed, and otherwise
- * those of the last good deploy or rollback. A path that the record does not list is left out.
+ * The version of each synced directory that a task with this spec *claims*, that is, asks its node to have. It is the
+ * spec's own while its deploy is in progress or has failed, and otherwise that of the last good deploy or rollback. A
+ * path that the record does not list is left out.
  */
 export function claimedFilesOf(view: View, spec: ServiceSpec): readonly DeployedFiles[] {
   const deployed = view.table("project").get(stackOf(spec) ?? "")?.files ?? [];
   if (deployed.length === 0 || spec.task?.isOneOff) return [];
   return [...syncedFilesOf(spec)].flatMap(([path, version]) => {
     const known = deployed.filter((each) => each.path === path);
+    // For a version that the record does not have. `order` rises with each deploy, so 1 ranks it before all others.
     const older = { path, version, order: 1, isPending: false };
     return known.length === 0 ? [] : (known.findLast((each) => !each.isPending || each.version === version) ?? older);
   });

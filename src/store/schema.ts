@@ -266,7 +266,9 @@ function bySpec(key: (revision: Revision) => readonly string[]): IndexRule<Revis
 
 export const tableNames = Object.keys(indexRules) as readonly TableName[];
 
-/** The only key of the `newer` index of volumes. It finds those whose old copies have, or may have, newer writes. */
+/**
+ * The only key of the `protected` index of volumes. It finds those whose old copies have, or may have, newer writes.
+ */
 export const anyProtectedCopy = "protected";
 
 /** The only key of the `manager` index of nodes. It finds nodes that are managers, or are being promoted or demoted. */

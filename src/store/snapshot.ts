@@ -13,6 +13,7 @@ import { type AnyRow, type TableName, tableNames } from "./schema.ts";
  */
 const chunkBytes = 64 * 1024;
 
+// The protobuf tags of a row in `SnapshotRows` and of the rows in `SnapshotChunk`: fields 1 and 2, length-delimited.
 const rowTag = (1 << 3) | 2;
 const rowsTag = (2 << 3) | 2;
 

@@ -40,7 +40,11 @@ export function pullingNodeFor(view: View, candidate: Task): string | undefined 
   return old && pullStateOf(view, old, candidate).kind === "pulling" ? old.nodeId : undefined;
 }
 
-/** A candidate that the user wants to start first never gets the capacity of the old task. */
+/**
+ * Whether the old task may be stopped to make capacity for its *candidate*, the task that is to replace it. It may
+ * under stop-first, where the candidate waits as READY, and if Skep chose the order. An explicit start-first forbids
+ * it.
+ */
 function mayTakeRoom(view: View, candidate: Task): boolean {
   const state = view.table("service").get(candidate.serviceId)?.updateStatus?.state;
   const { isDefaultOrder } = effectiveUpdateConfig(taskSpecOf(view, candidate), state === UpdateState.ROLLBACK_STARTED);

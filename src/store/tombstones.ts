@@ -40,6 +40,7 @@ export function deleteTask(tx: Transaction, id: string): void {
   const { serviceId = "", nodeId = "" } = tx.table("task").get(id) ?? {};
   tx.delete("task", id);
   const service = tx.table("service").get(serviceId);
+  // The node is noted for an ordinary service, or a removed one with a tombstone, but not for a one-off job.
   const hasPast = service ? !service.oneOffOf : tx.table("tombstone").get(serviceId) !== undefined;
   if (!hasPast || nodeId === "" || !mayWrite(tx, "tombstone") || isNoted(tx, serviceId, nodeId)) return;
   const state = [...nodesOf(tx, serviceId), nodeId.slice(0, keyLength)].join(" ");
@@ -62,11 +63,12 @@ export function mayHaveRunOn(view: View, serviceIds: readonly string[], nodeId: 
   return sinceMs < notedSinceMs(view) || serviceIds.some((id) => isNoted(view, id, nodeId) || hasTask(id));
 }
 
-/** 0: no tombstone has been dropped. */
+/** The time before which removals may have been forgotten, because the table is full. 0: it is not full. */
 export const forgottenUntilMs = (view: View): number => millis(oldestOfFullTable(view)?.meta?.createdAt);
 
 function isNoted(view: View, serviceId: string, nodeId: string): boolean {
   const keys = nodesOf(view, serviceId);
+  // A mark that has outgrown its limit stands for every node.
   return keys.length > notedNodesMax || keys.includes(nodeId.slice(0, keyLength));
 }
 

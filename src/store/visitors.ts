@@ -15,8 +15,9 @@ import { slotKeyOf } from "./schema.ts";
 import type { View } from "./view.ts";
 
 /**
- * The healthy task on another node whose visitors this task will get. A task that follows its data has none beside it.
- * It stands for itself on the former home, to which the data returns if the task fails.
+ * The healthy task on another node whose visitors this task will get. A task that has moved along with its volume has
+ * no such task, because the old one has stopped. The result is then the task itself, as if it were on the volume's
+ * former node, to which the data returns if the task fails. That does not apply to a move that a user requested.
  */
 export function taskTakenOverBy(view: View, task: Task): Task | undefined {
   if (task.networkIds.length === 0) return undefined;
@@ -40,6 +41,7 @@ export function isVisitor(view: View, node: Node, task: Task, networkId: string)
   const network = view.table("network").get(networkId);
   const isInNetwork = network?.allocation && task.networkIds.includes(networkId);
   if (!isInNetwork) return false;
+  // A node that cannot reach the task now loses nothing.
   if (!own || hasLostPath(node, own)) return false;
   if (node.status?.state !== NodeState.READY || node.spec?.availability === NodeAvailability.DRAIN) return false;
   if (network.spec?.ingress) return true;

@@ -61,6 +61,7 @@ export function certificateStateOf(view: View, site: CertifiedName, nowMs: numbe
   const failure = site.secret ? secretFailure(view, site.name, site.secret) : orderFailure(view, site.name);
   const delay = site.secret ? {} : orderDelay(view, site.name);
   if (bundle === undefined) return failure ? { status: "failed", failure } : { status: "pending", ...delay };
+  // `waitMs` is the time until the next attempt. It is 0 once a new attempt has been asked for.
   const isRetried =
     !site.secret && view.table("certificate").get(orderedNameOf(view, site.name))?.failure?.waitMs === 0;
   const attempt = failure ? { failure } : isRetried && { isRetried, ...delay };
@@ -69,7 +70,8 @@ export function certificateStateOf(view: View, site: CertifiedName, nowMs: numbe
 
 /** Whether the nodes must answer the challenges of an ordered name. Between two orders they belong to the application. */
 export function needsChallenges(view: View, name: string): boolean {
-  // No challenge comes, but this also makes the nodes serve a self-signed certificate meanwhile.
+  // With DNS-01 the CA sends no HTTP challenge. But `true` also makes the nodes serve a self-signed certificate
+  // meanwhile.
   if (usesDns(view, name)) return certificateFor(view, { name }) === undefined;
   const row = view.table("certificate").get(name);
   return row?.issued === undefined || row.order !== undefined;
@@ -107,6 +109,8 @@ function secretFailure(view: View, name: string, secret: string): CertificateSta
 function orderFailure(view: View, name: string): CertificateState["failure"] {
   const failure = view.table("certificate").get(orderedNameOf(view, name))?.failure;
   const generation = view.table("acmeAccount").get(acmeAccountId)?.generation;
+  // A failure is void once a new attempt has been asked for, or the ACME settings have changed, which raises
+  // `generation`.
   if (!failure?.waitMs || failure.generation !== generation) return undefined;
   const fault = certificateFaults.find((each) => each === failure.fault) ?? "refused";
   const nextAttemptMs = millis(failure.at) + failure.waitMs;
@@ -114,6 +118,9 @@ function orderFailure(view: View, name: string): CertificateState["failure"] {
   return { fault, reason: failure.message, remedy, nextAttemptMs };
 }
 
+/**
+ * Why an order is still waiting. That is stored as a failure of the kind `delayedFault`, although nothing has failed.
+ */
 function orderDelay(view: View, name: string): Pick<CertificateState, "delay"> {
   const { order, failure } = view.table("certificate").get(orderedNameOf(view, name)) ?? {};
   if (!order || failure?.fault !== delayedFault || !failure.advice) return {};
@@ -136,6 +143,7 @@ function ownBundle(view: View, secret: string, names: readonly string[]): NamedB
 }
 
 export function currentSecret(view: View, name: string): Payload | undefined {
+  // A secret has numbered versions, and the highest is current. The index ignores case, so the name is compared again.
   const [current] = [...view.table("secret").by("name", nameKey(name))].sort((a, b) => b.number - a.number);
   return current && payloadName(current) === name ? current : undefined;
 }

@@ -30,6 +30,7 @@ export interface GroupMember {
 
 /** Whether the spec's tasks may have to run with others. It is cheap, so that other services pay little for groups. */
 export function isGrouped(view: View, spec: ServiceSpec): boolean {
+  // `expectedMembersLabel` lists the members that a deploy has yet to create.
   if (groupKeyOf(spec) !== "" || sidecarLabel.of(spec) || spec.annotations?.labels[expectedMembersLabel]) return true;
   return sidecarsOf(view, spec).length > 0;
 }
@@ -57,10 +58,12 @@ export function groupServicesOf(view: View, serviceId: string): readonly { reado
  */
 export function perGroup<T>(compute: (view: View, members: readonly GroupMember[], slot: number) => T) {
   const shared = derived((view, key) => {
+    // The key is `SLOT SERVICE_ID`.
     const [slot = "", serviceId = ""] = key.split(/ (.*)/s);
     return compute(view, groupMembersOf(view, serviceId), Number(slot));
   });
   return (view: View, serviceId: string, slot: number): T => {
+    // All members use the first member's ID, and so share one cache entry. A one-off job (`oneOffOf`) has its own.
     const isRun = view.table("service").get(serviceId)?.oneOffOf;
     const first = isRun ? undefined : groupServicesOf(view, serviceId).find(({ service }) => !service.oneOffOf);
     return shared(view, `${slot} ${first?.service.id ?? serviceId}`);
@@ -79,6 +82,7 @@ function groupOf(view: View, serviceId: string): { readonly rootId: string; read
   return { rootId: root.id, pods: key === "" ? podOf(view, root.id) : podsWithKey(view, key) };
 }
 
+/** The owner at the top of the service's pod. That is the service itself, unless it is a sidecar. */
 function rootOf(view: View, serviceId: string): Service | undefined {
   const self = view.table("service").get(serviceId);
   return self && (ownersOf(view, specOf(view, self)).at(-1) ?? self);
@@ -100,7 +104,7 @@ function membersIn(pods: readonly InPod[], ownRootId: string, serviceId: string)
     .map(({ service, spec, rootId }) => ({ service, spec, isInPod: rootId === ownRootId }));
 }
 
-/** The member's tasks that belong on one node with this slot. */
+/** The member's tasks that must share a node with this slot: in the same pod those of that slot, and otherwise all. */
 export function memberTasksOf(view: View, { service, spec, isInPod }: GroupMember, slot: number): readonly Task[] {
   const tasks = view.table("task");
   const serviceId = service.id;

@@ -32,11 +32,16 @@ export interface GroupNode {
   readonly data?: string;
 }
 
-/** Undefined: any node will do. A pod stays with its own data, even if the rest of its group is elsewhere. */
+/**
+ * Undefined: any node will do. A *pod*, which is one owner with its sidecars, stays with its own data, even if the rest
+ * of its group is elsewhere.
+ */
 export function groupNodeOf(view: View, members: readonly GroupMember[], slot: number): GroupNode | undefined {
+  // Slot 0 is a task of a global service, which is given its node.
   if (slot === 0) return undefined;
   const pod = members.filter(({ isInPod }) => isInPod);
   const own = dataNodeOf(view, pod, slot);
+  // Without the label `skep.group`, the pod is the whole group.
   if (own || !members.some(({ spec }) => groupKeyOf(spec))) return own;
   const others = members.filter(({ isInPod }) => !isInPod);
   const withData = dataNodeOf(view, others, slot) ?? finishedSourceOf(view, members, slot);
@@ -52,7 +57,8 @@ export function nodeOfGroup(view: View, serviceId: string, slot: number): GroupN
   const pod = podMembersOf(view, serviceId);
   const own = slot === 0 ? undefined : dataNodeOf(view, pod, slot);
   if (own || !pod.some(({ spec }) => groupKeyOf(spec))) return own;
-  // Of its own pod only the slot's tasks count, which matters while it has others, as after a scale down.
+  // Of its own pod, only this slot's tasks count, but the shared search counts all. So it is not used while the pod has
+  // tasks in other slots, as after a scale-down.
   const tasks = pod.flatMap(({ service }) => [...view.table("task").by("service", service.id)]);
   return tasks.every((task) => task.slot === slot)
     ? sharedNodeOf(view, serviceId, slot)
@@ -74,7 +80,7 @@ export function nextGroupEpoch(view: View, members: readonly GroupMember[], slot
     .reduce((most, task) => Math.max(most, (task.groupEpoch ?? 0) + Number(task.nodeId !== nodeId)), 0);
 }
 
-/** The rows whose homes the member belongs on. `slot`: that of the service that was asked about. */
+/** The volumes that tie the member to their *home*, the node that stores them. `slot`: that of the asking service. */
 export function memberVolumesOf(view: View, { service, spec }: GroupMember, slot: number): readonly Volume[] {
   return hasLocalMounts(spec) ? homedVolumesOf(view, dataUserForSpec(view, { serviceId: service.id, slot }, spec)) : [];
 }
@@ -111,6 +117,7 @@ function finishedSourceOf(view: View, members: readonly GroupMember[], slot: num
 
 /** False if the member would start elsewhere without this volume. */
 function waitsFor(view: View, { spec }: GroupMember, { home, keptAt }: Volume): boolean {
+  // `keptAt` marks a retained anonymous volume. No task waits for one of those on a lost node.
   if (isLost(view, home)) return keptAt === undefined && dataPolicyOf(spec, view.cluster) !== "prefer";
   return !isDrained(view, home) || !hasChosenPrefer(spec, view.cluster);
 }

@@ -23,7 +23,10 @@ import type { View } from "../view.ts";
 import { lacksProtection } from "./level.ts";
 import type { Write } from "./writes.ts";
 
-/** It compares all rows each time, because an earlier leader may have changed services between two steps. */
+/**
+ * Yields the writes that make the table `protection` match the labels. It compares all rows each time, because an
+ * earlier leader may have changed services between two steps.
+ */
 export function* protectionOfLabels(view: View): Iterable<Write> {
   const { cluster } = view;
   if (!cluster?.isFillingProtection) return;
@@ -65,6 +68,7 @@ function rowsOfLabels(view: View): ReadonlyMap<string, Protection> {
     set(routeKey(claim), { stack: claim.stack ?? "", service: claim.service.name, ...fields });
   const served = [...sites.values()].flatMap(({ claims }) => claims.filter(({ redirectTo }) => !redirectTo));
   const protections = { get: (id: string) => rows.get(id), all: () => rows.values() };
+  // A *guard* is a kind of access rule: an allowlist, a password or single sign-on. A *claim* is a service's route.
   for (const guard of siteGuards) {
     for (const { id, routes } of view.table("leftGuards").all())
       for (const left of routes.filter((each) => staysClosed(view, sites, id, each, guard)))
@@ -74,6 +78,7 @@ function rowsOfLabels(view: View): ReadonlyMap<string, Protection> {
       setOn(claim, {
         [guard.key]: { isOpen: false, value: valueOf(claim), since: sinceOf(view, claim.service, guard) },
       });
+    // A route without the label was open. If it would inherit a wider route's guard, it gets an explicit exemption.
     for (const claim of served.filter((each) => !valueOf(each)))
       if (inheritedRows(protections, guard, claim).length > 0) setOn(claim, { [guard.key]: opening });
   }
@@ -84,6 +89,7 @@ function rowsOfLabels(view: View): ReadonlyMap<string, Protection> {
   return rows;
 }
 
+/** A closed route whose password, allowlist or sign-in address was not kept. Nobody may enter. */
 const unknown: RouteGuard = { isOpen: false, value: "", since: 0 };
 
 /** Returns the id of the row that remembers the spec's routes. The services outside a stack share one row. */
@@ -100,6 +106,7 @@ function staysClosed(view: View, sites: ReadonlyMap<string, Site>, id: string, l
   return routeKey(claim) !== left.route && leftGuardsId(spec) === id && guard.label.textIn(spec) === undefined;
 }
 
+/** The store's version from which the route has been protected. 0: the previous spec already had the label. */
 function sinceOf(view: View, service: Service, { valueIn }: SiteGuard): number {
   const previous = previousSpecOf(view, service);
   return previous && valueIn(previous) ? 0 : (revisionOf(view, service.id, service.revision).meta?.version ?? 0);

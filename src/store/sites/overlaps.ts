@@ -14,7 +14,7 @@ export interface Overlap {
   readonly part: SiteAddress;
   /** Absent: they get 404. */
   readonly winner: ServiceClaim | undefined;
-  /** The winner's route is exactly that part, so its label says what happens. */
+  /** Whether a user has asked for this outcome: the winner's route is exactly that part, or is a redirect. */
   readonly isAsked: boolean;
 }
 
@@ -25,9 +25,11 @@ export function overlapsOf(sites: readonly Site[]): readonly Overlap[] {
   );
   const all = sites.flatMap(({ name, claims }) => [
     ...claims.flatMap((winner) => {
+      // Within one name, the loser is the route that would serve the parent path: `/api` for `/api/v2`.
       const loser = winner.path === "" ? undefined : routeFor(claims, winner.path.replace(/\/[^/]*$/, ""));
       return loser ? overlap(loser, winner, winner) : [];
     }),
+    // If this name is a wildcard, each of its routes loses to each exact name below it.
     ...(byWildcard.get(name) ?? []).flatMap((exact) =>
       claims.map((loser) => overlap(loser, { name: exact.name, path: loser.path }, routeFor(exact.claims, loser.path))),
     ),

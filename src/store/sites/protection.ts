@@ -28,6 +28,7 @@ import { sitePayloadOf } from "./rules.ts";
 import { type Closure, type RoutesOfName, signInClosure } from "./sign-in.ts";
 import type { ServiceClaim, Site } from "./sites.ts";
 
+/** Exempts a route from the guard of a wider route. */
 export const opening: RouteGuard = { isOpen: true, value: "", since: 0 };
 
 /** Returns the route that gets the requests of an address. */
@@ -70,6 +71,7 @@ export function sitePartsOf<Route extends ServedRoute>(
     (routes.get(name) ?? []).map(({ path, serviceId }) => ({ path, spec: specOfId(view, serviceId) }));
   const partsOf = (name: string, siteName: string): readonly SitePart<Route>[] => {
     const own = routes.get(siteName) ?? [];
+    // A part can begin at each route, and at each protected path of the name or of its wildcard.
     const marks = [...own, ...(byName.get(name) ?? []), ...(byName.get(wildcardOver(name)) ?? [])];
     const parts: SitePart<Route>[] = [];
     for (const path of new Set(marks.map((each) => each.path).sort((a, b) => a.length - b.length))) {
@@ -105,8 +107,10 @@ function partAt<Route extends ServedRoute>(
   const stripsTooMuch = isBelowPrefix && spec && httpStripPath.of(spec) === "true";
   const lacking = guards.flatMap((held) => {
     const { guard, value } = held;
+    // An empty value means that the rule's setting is unknown, so nobody may enter.
     if (stripsTooMuch || !value) return [held];
     if (guard.key === "password" && sitePayloadOf(view, "secret", value).fault) return [held];
+    // A *closure* says why single sign-on cannot work, for example because no route serves its address.
     const closure = guard.key === "auth" ? signInClosure(rows, held, routesOfName) : undefined;
     return closure ? [{ ...held, closure }] : [];
   });
@@ -118,7 +122,10 @@ function specOfId(view: View, serviceId: string): ServiceSpec | undefined {
   return service && specOf(view, service);
 }
 
-/** Two rows may have the same sign-in address, but accept different routes for it. */
+/**
+ * Whether a part is protected differently from the wider part around it. Equal guards are not enough, because two rows
+ * may have the same sign-in address, but accept different routes for it.
+ */
 function differs<Route>(part: SitePart<Route>, wider: SitePart<Route> | undefined): boolean {
   const isClosed = (each: typeof wider): boolean => each?.lacking.some(({ closure }) => closure) ?? false;
   return guardsText(part) !== guardsText(wider) || isClosed(part) !== isClosed(wider);
@@ -157,6 +164,7 @@ export function heldSpecOf(view: View, service: Service, spec = specOf(view, ser
   let held = spec;
   for (const { key, label, valueIn } of siteGuards) {
     const asked = valueIn(spec);
+    // A row's setting overrides the label. A row whose setting is unknown differs only from a spec without the label.
     const differsFromLabel = ({ value }: RouteGuard): boolean => (value ? value !== asked : !asked);
     const set = rows
       .map((row) => row[key])

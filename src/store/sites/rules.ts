@@ -22,10 +22,11 @@ import { revisionOf, specOf } from "../joins.ts";
 import { nameKey } from "../schema.ts";
 import type { View } from "../view.ts";
 
-/** The guards belong to the routes, and are left out. */
+/** Access rules belong to the routes, and are left out, so `allowed` is empty. */
 export function siteRulesOf(view: View, service: Service): ProxyRules {
   const spec = specOf(view, service);
-  // A script may scale a site down for a moment. A page of its own shows that the user wants no wait.
+  // A script may scale a site down for a moment, so the proxy *holds* its requests for a while until a task is back.
+  // Requests do not wait for a stopped service, or for one with its own maintenance page.
   const holds = replicasOf(spec) === 0 && !isStopped(service) && !spec.sites?.page;
   const scaledMs = millis(revisionOf(view, service.id, service.revision).meta?.createdAt);
   const pathRedirects = httpRedirectPaths

@@ -18,7 +18,7 @@ export type RoutesOfName = (
   name: string,
 ) => readonly { readonly path: string; readonly spec: ServiceSpec | undefined }[];
 
-/** Why a guard keeps everyone out. */
+/** Why a *guard*, which is a route's access rule, keeps everyone out. */
 export interface Closure {
   /** It follows "because". */
   readonly reason: string;
@@ -34,6 +34,7 @@ export function signInRouteOf(rows: Protections, address: string, routesOf: Rout
       reason: `no route of the swarm serves the sign-in address ${address}`,
       remedy: `deploy the sign-in service with that route in skep.http, or correct ${httpAuth.name}`,
     };
+  // The sign-in address must be open to everybody, or nobody could sign in.
   const [held] = guardsAt(rows, route.spec, { name, path: route.path }, { name, path: path.replace(/\/$/, "") });
   if (held === undefined) return { address, path: route.path, stack: stackOf(route.spec) ?? "" };
   const { noun, label, open } = held.guard;
@@ -43,7 +44,7 @@ export function signInRouteOf(rows: Protections, address: string, routesOf: Rout
   };
 }
 
-/** Undefined: the recorded route answers for the guard's address. */
+/** Why a route with single sign-on is closed. Undefined: the recorded route still serves its sign-in address. */
 export function signInClosure(
   rows: Protections,
   { value, route }: HeldGuard,
