@@ -51,6 +51,7 @@ export class Availability {
   readonly #tasksChanged = new Wake();
   #isShuttingDown = false;
   #hasInterruptedTasks = false;
+  /** The tasks that the leader may count as ready, although they have not been since the daemon started. */
   #resumingIds: readonly string[] = [];
 
   constructor(modules: AvailabilityModules) {
@@ -131,6 +132,7 @@ export class Availability {
 
   async #drainTasks(signal: AbortSignal): Promise<void> {
     const { clock, tasks, connections } = this.#modules;
+    // Only a task with an overlay address is behind a balancer.
     const served = tasks.running.map(({ assignment }) => assignment).filter(({ addresses }) => addresses.length > 0);
     if (served.length === 0) return;
     for (const endMs = clock.monotonic() + leaderMs; served.some((task) => this.#isInBalancer(task));) {
@@ -141,6 +143,7 @@ export class Availability {
     await Promise.all(
       served.map(async (task) => {
         const observed = tasks.find(task.id)?.container.observed;
+        // Only a running container has connections to wait for.
         if (!connections || !observed || "kind" in observed || observed.state.kind !== "running") return 0;
         const { pid } = observed.state;
         const count = (ports?: readonly number[]) => connections(pid, ports);
@@ -161,7 +164,7 @@ export class Availability {
     const started = new Set(listed.flatMap(({ id, state }) => (state === "running" || state === "paused" ? id : [])));
     return tasks.running.every(({ assignment, containerId }) => {
       const task = tasks.find(assignment.id);
-      // The balancers already know of a task that is unhealthy or told to stop.
+      // The balancers already know of a task that is unhealthy or told to stop, so neither is awaited.
       return (
         !task?.isWanted || task.status.container?.health === "unhealthy" || (started.has(containerId) && !task.isIdle)
       );

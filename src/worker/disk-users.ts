@@ -50,6 +50,7 @@ async function contentsOf(
   const { dataRoot = "", imageStoreSocket } = info ?? {};
   const containerdRoot = imageStoreSocket && (await disks.containerdDirectory?.(imageStoreSocket));
   const imageRoot = containerdRoot || dataRoot;
+  // Measures one directory by walking its files.
   const walk: Walk = async (kind, place, names) => {
     const {
       bytes = 0,
@@ -82,6 +83,7 @@ async function contentsOf(
       usedBytes: Math.max(0, facts.totalBytes - facts.freeBytes - (facts.reservedBytes ?? 0)),
       usedInodes: Math.max(0, facts.totalInodes - facts.freeInodes),
       ...largestOf(users.filter(({ place }) => isHere(place))),
+      // The indexes of the requested paths that are on this disk.
       paths: request.paths.flatMap((each, at) => (isHere(each) ? at : [])),
       hasVolumes: isHere(dataRoot),
     });
@@ -123,6 +125,7 @@ async function engineUsers(
     ...anonymous.map(({ mountpoint, containers: [user] }) => walk("anonymous", mountpoint, user ? namesOf(user) : {})),
   ]);
   // With the containerd store, the engine's figure for images may include the containers' layers and the build cache.
+  // So those are subtracted, but never below `imagesMin`, the least that the images take.
   const others = layers?.values().reduce((sum, bytes) => sum + bytes, buildCache) ?? images;
   return [
     ...containers.map((each) => sized("layers", layers?.get(each.id), namesOf(each))),

@@ -113,6 +113,7 @@ export class DiskWatch {
       seen.add(device);
       if (facts) spaces.push(spaceOf("data", path, facts));
     }
+    // The index is negative: it keeps as many of the fullest disks as the report has room for beside the node's own.
     return spaces.sort((a, b) => diskUse(a).percent - diskUse(b).percent).slice(own.length - reportedDisksMax);
   }
 
@@ -137,7 +138,10 @@ export class DiskWatch {
     return sample && diskUse(sample.space).percent;
   }
 
-  /** The engine's directory, and then containerd's if that has the images on another disk. It ignores `data-root`. */
+  /**
+   * The engine's directory, and then containerd's if that has the images on another disk. That happens because
+   * containerd ignores Docker's `data-root`.
+   */
   async #sampleEngine(): Promise<readonly Sample[]> {
     const { disks, engineDirectory, imageStoreSocket } = this.#modules;
     if (!disks?.seesEngine) return [];

@@ -74,7 +74,8 @@ export class EngineWatch {
         this.#pingsLeft -= 1;
         return await this.#modules.engine.ping(signal);
       }
-      // The engine stays shared until it has left Docker's swarm.
+      // While the engine is also in a Docker swarm, as during a migration, every check asks for its description, to
+      // notice when it leaves.
       this.#pingsLeft = this.#info?.inSwarm ? 0 : pingsMax;
       const info = withKnownAmounts(await this.#modules.engine.info(signal), this.#info);
       if (info.inSwarm && !this.#modules.isEngineShared?.()) this.#markUnresponsive(startedMs, inSwarmError);

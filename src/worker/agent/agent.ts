@@ -135,6 +135,8 @@ export class Agent {
       const error = await this.#runSession(signal);
       signal.throwIfAborted();
       const livedMs = this.#acceptedAtMs === undefined ? 0 : clock.monotonic() - this.#acceptedAtMs;
+      // A *duplicate* is a second host with this node's identity, such as a cloned VM. It connects only to say that it
+      // still exists, so the refusal is expected.
       const hasReported =
         this.#isDuplicate && error instanceof SessionRefused && error.refusal.kind === RefusalKind.DUPLICATE;
       const waitMs = hasReported
@@ -241,6 +243,7 @@ export class Agent {
         this.#acceptedAtMs = clock.monotonic();
         if (this.#hasUnreportedChange) this.reportEngine();
         this.reportDisks();
+        // Clears the refusals and the pulls that the last session sent.
         this.#modules.attachments.refused({ refusals: {} });
         this.#modules.onPrePulls?.([]);
         this.#modules.sites?.sessionOpened();
@@ -292,6 +295,7 @@ export class Agent {
       ...(this.#modules.sites?.hasAny && { hasSites: true }),
       ...(this.#options.instanceId && { instanceId: this.#options.instanceId }),
       ...(!this.#hasHadSession && this.#modules.isRebooted?.() && { isRebooted: true }),
+      // No leader accepts the format 0, so not even one that ignores `isDuplicate` gives this host a session.
       ...(this.#isDuplicate && { format: 0, isDuplicate: true }),
     };
   }

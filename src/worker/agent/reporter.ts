@@ -68,7 +68,10 @@ export class Reporter {
     this.#schedule();
   }
 
-  /** Takes the swarm's level. A higher one repeats the containers' statuses, whose newer fields the store left out. */
+  /**
+   * Takes the version of the swarm's stored format. When it rises, the containers' statuses are reported again, because
+   * the store has left out their newer fields so far.
+   */
   setLevel(level: number): void {
     const hasRisen = level > (this.#level ?? level);
     this.#level = level;

@@ -44,6 +44,8 @@ export function taskIdOf(container: Named): string {
 }
 
 function taskInName({ name, labels }: Named): string | undefined {
+  // `web.1.<task id>` gives `web.1` and the ID. The labels, which name the task that created the container, must have
+  // the same service and slot.
   const [, slot, taskId] = /^(.+)\.([a-z0-9]{25})$/.exec(name) ?? [];
   return labels[nameLabel] === `${slot}.${labels[taskLabel]}` ? taskId : undefined;
 }
@@ -75,6 +77,7 @@ export function containerLabels(task: TaskAssignment, node: NodeFacts): Readonly
     [nameLabel]: taskName(task, node.nodeId),
     [serviceIdLabel]: task.serviceId,
     [serviceNameLabel]: task.serviceName,
+    // Marks the container of a deployer who is limited to some stacks, with the name of its stack.
     ...(task.deployerStacks && { [confinedLabel]: stackIn(task.serviceLabels) ?? "" }),
     ...ownLabels(node),
   };

@@ -30,12 +30,15 @@ export async function drain(task: TaskAssignment, modules: DrainModules, signal:
   const { clock, count, hasOtherTasks, report } = modules;
   const beganMs = clock.monotonic();
   const drainMs = drainMsOf(task.spec?.container);
+  // The ports to which the proxy sends a site's requests. They get a longer limit, unless `skep.drain` sets one for
+  // all.
   const sitePorts = requestedDrainMs(task.spec?.container) === undefined ? task.routed?.ports : undefined;
   if (task.endpoint?.mode === EndpointMode.DNSRR) await sleep(clock, Math.min(dnsCacheMs, drainMs), signal);
   const siteLimitMs = (): number => (hasOtherTasks() ? siteDrainMs : lastTaskDrainMs);
   let isReported = false;
   for (let polls = 1; ; polls++) {
-    // The proxy soon closes its idle connections, so the connections to a site's ports get more time.
+    // All ports count during `drainMs`, and after that only the site's. The proxy soon closes its idle connections, so
+    // those that remain carry requests.
     const open = await count(clock.monotonic() - beganMs < drainMs ? undefined : sitePorts);
     const limitMs = sitePorts ? siteLimitMs() : drainMs;
     const passedMs = clock.monotonic() - beganMs;

@@ -13,7 +13,10 @@ import { familyOf, type HostProcess, processes, processOf, read, send } from "./
 const graceMs = 5_000;
 const roundMs = 100;
 
-/** Each tracked command has an empty file named `VARIABLE CONTAINER PID START`, which a restarted daemon finds too. */
+/**
+ * A command is recognised by an environment variable that it was started with. Each tracked command also has an empty
+ * file named `VARIABLE CONTAINER PID START`, which a restarted daemon finds too.
+ */
 export class HostExecs implements MarkedExecs, ExecKiller {
   readonly #directory: string;
 
@@ -26,6 +29,7 @@ export class HostExecs implements MarkedExecs, ExecKiller {
     if (found === undefined) return;
     await makeDirectories(this.#directory, 0o700);
     await writeFile(`${this.#directory}/${variable} ${containerId} ${pid} ${found.startTicks}`, "");
+    // Called only to delete the files of commands that have ended.
     await this.#tracked(variable);
   }
 
@@ -37,6 +41,7 @@ export class HostExecs implements MarkedExecs, ExecKiller {
 
   async kill(pid: number, container: { readonly id: string; readonly pid: number }): Promise<void> {
     const command = await processOf(pid);
+    // The PID may have been reused. An exec leads its own session, and is in its container's cgroup.
     if (command?.session !== pid || !(await read(pid, "cgroup")).includes(container.id)) return;
     await killCommand(command, container.pid);
   }
@@ -67,6 +72,7 @@ async function endFamilies(commands: readonly HostProcess[]): Promise<void> {
   for (let ms = 0; left.length > 0 && ms <= 2 * graceMs; ms += roundMs) {
     left = familyOf(left, await processes());
     for (const { pid } of left) {
+      // For 5 s, each process without children gets one SIGTERM, and then SIGKILL. After 10 s, parents are killed too.
       if (ms < 2 * graceMs && left.some(({ parent }) => parent === pid)) continue;
       if (ms >= graceMs || !asked.has(pid)) send(pid, ms < graceMs ? "SIGTERM" : "SIGKILL");
       asked.add(pid);

@@ -43,6 +43,7 @@ export class RealFiles implements HostFiles {
     this.dataDirectory = dataDirectory;
   }
 
+  /** Undefined: the path does not exist. `isBrief` skips a directory's comparison with its synced project files. */
   async look(path: string, isBrief = false): Promise<DirectoryFacts | undefined> {
     const links = await this.resolve(path);
     const facts =
@@ -50,16 +51,22 @@ export class RealFiles implements HostFiles {
     return this.#withSyncState(path, facts, isBrief);
   }
 
+  /** Whether a synced directory has only unmodified project files, apart from these directories inside it. */
   async isUnchangedApart(path: string, apart: readonly string[]): Promise<boolean> {
     const real = (await this.resolve(path))?.realPath ?? path;
     const inside = apart.map((each) => real + each.slice(path.length));
     return (await this.#synced?.describe(real, inside).catch(() => undefined))?.isUnchangedApart ?? false;
   }
 
+  /**
+   * `look` for many paths on one thread, or only `resolve` for those in `resolvedOnly`. The result may leave out any
+   * path, which the caller then looks at by itself.
+   */
   async lookAll(paths: readonly string[], resolvedOnly: ReadonlySet<string>, isBrief = false) {
     const found = new Map<string, Partial<DirectoryFacts> | undefined>();
     if (paths.length <= singleLooksMax || this.#isInspecting) return found;
     this.#isInspecting = true;
+    // Each path comes with the number of names to list. One more than all placeholders shows whether it has content.
     const asked = paths.map((path) => [path, resolvedOnly.has(path) ? 0 : directoryPlaceholders.size + 1] as const);
     // A batch of its own, so that no sync hangs with it.
     const inspected = await onThread("inspectAll", "inspect/", asked).catch(() => []);
@@ -72,6 +79,7 @@ export class RealFiles implements HostFiles {
     return found;
   }
 
+  /** Adds `laid`, the state of the project files that Skep has synced to the path. */
   async #withSyncState(path: string, facts: DirectoryFacts | undefined, isBrief: boolean) {
     if (facts === undefined || (isBrief && !facts.isFile)) return facts;
     const describe = async () => this.#synced?.describe(facts.realPath ?? path).catch(() => undefined);
@@ -86,6 +94,7 @@ export class RealFiles implements HostFiles {
     return real === undefined ? undefined : linksOf(path, real);
   }
 
+  /** Shares one check between all callers that ask about the path meanwhile. The order -1 goes before the walks. */
   #once<T>(checks: Map<string, Promise<T>>, path: string, check: () => Promise<T>): Promise<T> {
     const answer =
       checks.get(path) ?? this.#reads.run(-1, check, new AbortController().signal).finally(() => checks.delete(path));
@@ -251,6 +260,7 @@ class Walk {
 /** Writing a small file takes less than this, and starting a container takes more. */
 const creationMs = 50;
 
+/** Whether nobody has changed the file since it was created. */
 async function isAsCreated(path: string, { birthtimeMs, ctimeMs }: Stats): Promise<boolean> {
   const directory = await stat(dirname(path)).catch(() => undefined);
   // Where the system has no times of birth, Node gives 0 or the ctime.

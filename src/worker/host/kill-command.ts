@@ -39,6 +39,7 @@ async function freezeFamily(command: HostProcess): Promise<readonly HostProcess[
   for (let round = 0; round < roundsMax; round++) {
     for (const { pid } of family) send(pid, "SIGSTOP");
     family = familyOf(family, await processes());
+    // Each is stopped (`T`, `t`) or has ended (`Z`).
     if (family.every(({ state }) => "TtZ".includes(state))) break;
   }
   return family;
@@ -73,6 +74,8 @@ async function unwind(frozen: readonly HostProcess[]): Promise<readonly HostProc
 /** A leaf dies of SIGINT if it can, because Bash goes on after a child that ended in another way. */
 async function release(pid: number, isParent: boolean): Promise<void> {
   const masks = await Promise.all(["SigCgt", "SigIgn", "SigBlk"].map((mask) => hasSignal(pid, mask, "SIGINT")));
+  // SIGINT kills a process that does not catch, ignore or block it. A parent gets SIGINT only if it survives that long
+  // enough to reap its children.
   const isFatal = !masks.includes(true);
   if (!isParent) send(pid, isFatal ? "SIGINT" : "SIGKILL");
   else if (!isFatal) send(pid, "SIGINT");

@@ -89,7 +89,8 @@ export class LevelState implements LocalState {
       ...(interrupted.has(assignment.id) && { isInterrupted: true }),
       memo: memos.get(assignment.id),
     }));
-    // The leader sends such a task again, with its login. A pull waits for a leader in any case.
+    // A task that may still pull its image is useless without its login, so it is forgotten. The leader sends it again,
+    // and a pull waits for a leader in any case.
     const incomplete = new Set(tasks.filter((task) => withoutLogin.has(task.assignment.id) && mayPull(task)));
     // A full disk must not stop the node. The next start tries again.
     await this.#purgeLogins(assignments, [...incomplete]).catch(() => undefined);

@@ -29,6 +29,7 @@ export class HostVolumeMarks implements VolumeMarks {
     this.#random = random;
   }
 
+  /** The volume's mark. Empty: it has none yet. Undefined: it cannot have one, or the mark cannot be read. */
   async read({ driver, mountpoint }: EngineVolume): Promise<string | undefined> {
     if (driver !== "local" || basename(mountpoint) !== "_data") return undefined;
     const mark = await readlink(markPath(mountpoint)).catch(() => undefined);
@@ -37,6 +38,7 @@ export class HostVolumeMarks implements VolumeMarks {
     return names?.includes(markName) === false ? "" : undefined;
   }
 
+  /** As `read`, but first gives a volume without a mark the mark `wanted`, or a random one. */
   async ensure(volume: EngineVolume, wanted?: string): Promise<string | undefined> {
     const mark = await this.read(volume);
     if (mark !== "") return mark;
@@ -49,6 +51,7 @@ export class HostVolumeMarks implements VolumeMarks {
     return this.read(volume);
   }
 
+  /** Notes that a user has removed the volume through Skep, so that the leader does not take it for lost. */
   async setRemoved(mark: string, isRemoved: boolean): Promise<void> {
     if (!isRemoved) return rm(join(this.#removals, mark), { force: true });
     await makeDirectories(this.#removals);

@@ -29,6 +29,7 @@ export interface ImageCollectorModules extends Omit<Environment, "random"> {
 export class ImageCollector {
   readonly tags: ImageTags;
   readonly #modules: ImageCollectorModules;
+  /** The record of the images that Skep has pulled. All other images are the user's, and are never removed. */
   readonly #ledger: ImageLedger;
   readonly #loaded: Promise<void>;
   readonly #removed: Counter;
@@ -65,6 +66,7 @@ export class ImageCollector {
     await this.#loaded;
     const before = await this.#ledger.reconcile(() => images.list(signal)).catch(() => undefined);
     await pull();
+    // If Skep had set this tag itself, it counts as a pulled tag from here on.
     await this.tags.handOver(name);
     const id = before && (await images.idOf(name, signal).catch(() => undefined));
     if (!before || !id) return;
@@ -185,6 +187,7 @@ export class ImageCollector {
   }
 }
 
+/** The image's ID and its normalised names, by which the leader and the tasks refer to it. */
 export function keysOf({ id, names }: StoredImage): readonly string[] {
   return [...new Set([id, ...names.map(imageKey)])];
 }

@@ -15,6 +15,7 @@ interface FindModules {
 export async function findImage(request: FindImage, modules: FindModules, signal: AbortSignal): Promise<ImageFound> {
   const { number, image, isTagged, serviceName } = request;
   const { engine, imageTags } = modules;
+  // With a service, the question is what its tag names. With `isTagged`, it is whether a tag and a digest agree.
   if (serviceName) return { number, tag: await tagStateOf(request, modules, signal).catch(() => undefined) };
   const find = async () => {
     if (isTagged) return hasTaggedImage(engine, image, signal);
@@ -37,6 +38,8 @@ async function tagStateOf(
   const isIgnored = digest !== undefined && (await isSetBySkep());
   if (id === "" || isIgnored) return { imageId: "", digests: [], hasMoved: false };
   const hasMoved = async (): Promise<boolean> => {
+    // The service's containers tell best. Without any, compare with the image that the tag named when it was last
+    // noted.
     const retagged = await Promise.all(containerIds.map(async (each) => engine.isRetagged?.(tag, each, signal)));
     if (retagged.length > 0) return retagged.includes(true);
     const seen = await imageTags?.seen.idFor(serviceName, image);

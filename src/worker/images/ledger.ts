@@ -59,6 +59,7 @@ export class ImageLedger {
   /** `before`: the same image before the pull, if the engine had it. */
   notePull(id: string, name: string, before: StoredImage | undefined, nowMs: number): void {
     const known = this.#entries.get(id);
+    // The pull added nothing of Skep's if the image was the user's, or already had this name.
     if (before && (!known || before.names.some((each) => imageKey(each) === imageKey(name)))) return;
     if (!known && this.#entries.size >= entriesMax) return;
     const names = [...new Set([...(known?.names ?? []), name])].slice(0, namesMax);
@@ -79,7 +80,7 @@ export class ImageLedger {
     return stacks.length === 1 && stacks[0] === stack;
   }
 
-  /** The images that Skep has given this tag. There are two only while it moves. */
+  /** The images that Skep has given this tag. There are two only while the tag moves from one to the other. */
   idsTagged(tag: string): readonly string[] {
     return [...this.#entries.values()].flatMap(({ id, tags }) => (tags?.includes(tag) ? id : []));
   }

@@ -14,7 +14,10 @@ export class PrePuller {
   /** The pulls of the leader's last list, also those that have ended. */
   #listed = new Map<string, AbortController>();
   #listedImages: readonly string[] = [];
-  /** The pulls that the stops of tasks wait for, by task. Each of those tasks does its pull itself. */
+  /**
+   * By the ID of an old task, the pull that must end before that task stops. The task does that pull itself, so it is
+   * only listed here.
+   */
   #awaited = new Map<string, PrePull>();
   readonly #onChange: (serviceId: string) => void;
 

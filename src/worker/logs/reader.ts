@@ -33,7 +33,9 @@ export interface LogReaderModules extends EngineModules {
   readonly labels: Readonly<Record<string, string>>;
   /** The number of containers being read, for all subscriptions. */
   readonly readers: { count: number };
-  /** All tasks of a container share its log, and the labels of the first. */
+  /**
+   * A task may *adopt* an earlier task's container. All of them share its log, and it keeps the labels of the first.
+   */
   readonly adoptionOf?: (taskId: string) => Adoption | undefined;
 }
 
@@ -84,6 +86,8 @@ export class LogReader {
 
   async #find(signal: AbortSignal): Promise<void> {
     const { serviceId, taskId, namesakeIds } = this.#subscription;
+    // The label filter for one task or one service. *Namesakes* are other services that had the same name. With those,
+    // all containers are listed, and `#scanContainers` picks.
     const which =
       serviceId === ""
         ? { [taskLabel]: this.#modules.adoptionOf?.(taskId)?.creatorId ?? taskId }
@@ -119,6 +123,8 @@ export class LogReader {
       const taskId = this.#subscription.taskId || taskIdOf({ name, labels });
       if (!isOwner({ ...taskFromLabels(labels), taskId })) continue;
       const known = this.#containers.get(id);
+      // Skips a container that has not started or is being read. One that was read before has new lines only if it runs
+      // again.
       if (state === "created" || known?.isRead || (known && state !== "running")) continue;
       if (this.#modules.readers.count >= containersMax)
         return this.#emitError(`the node is already reading the logs of ${containersMax} containers`);
@@ -177,6 +183,7 @@ export class LogReader {
       const files = this.#retained && this.#modules.retainedLogs?.files;
       const log = files ? { id, ...inspected, beganMs: await files.beganMsOf(id) } : { id };
       for await (const read of linesAndRotation(engine, log, options, clock.now(), signal)) {
+        // Not a line, but a period whose lines the engine has rotated away.
         if ("fromMs" in read) {
           yield this.#retained?.gaps([read]) ?? [];
           continue;

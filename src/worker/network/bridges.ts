@@ -69,6 +69,7 @@ export async function refuseHostGateways(engine: Pick<Engine, "networks">, signa
   if (fault !== undefined) throw new Error(fault);
 }
 
+/** The error for bridges that lack `gatewayLabel`, and so have their gateway on the host. Undefined: there are none. */
 function hostGatewaysFault(networks: Awaited<ReturnType<Engine["networks"]>>): string | undefined {
   const names = networks.flatMap(({ name, labels }) =>
     networkLabel in labels && !(gatewayLabel in labels) ? name : [],
@@ -91,6 +92,7 @@ export class Bridges {
   readonly #isEngineShared: (() => boolean) | undefined;
   /** Overlay network → the engine's id for its bridge. */
   #known = new Map<string, string>();
+  /** The engine's id of each bridge, also of a removed one → its overlay network. */
   readonly #seen = new Map<string, string>();
   /** The devices of all bridge networks in the engine, by the network's id. Undefined: not listed yet. */
   #devices: Map<string, string> | undefined;

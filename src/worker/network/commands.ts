@@ -17,6 +17,7 @@ import { vxlanWords } from "./vxlan-settings.ts";
 type Of<K extends Change["kind"]> = Extract<Change, { readonly kind: K }>;
 
 export function planOf(changes: readonly Change[]): Plan {
+  // These *ports* are the VXLAN devices on the networks' bridges, and not published ports.
   const ports: string[] = [];
   const bridge: string[] = [];
   const neighbours: string[] = [];
@@ -29,6 +30,7 @@ export function planOf(changes: readonly Change[]): Plan {
       case "remove port":
         ports.push(`link del ${portName(change.vni)}`);
         break;
+      // An address on another host needs a forwarding entry that names the host, and a permanent ARP entry.
       case "set endpoint": {
         const mac = macOf(change.ip);
         const port = portName(change.vni);
@@ -55,6 +57,7 @@ export function planOf(changes: readonly Change[]): Plan {
   const accepts = changes
     .filter((each) => each.kind === "set firewall")
     .flatMap(({ udpPort }) => acceptBatches(udpPort));
+  // The load balancer's commands run beside the main steps or after them. The gateway's run before and after all those.
   const { early, late } = balancerPlans(changes);
   const { before, after } = gatewayPlans(changes);
   const hostPorts = changes.filter((each) => each.kind === "host ports").flatMap(hostPortsPlan);

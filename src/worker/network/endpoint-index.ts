@@ -9,6 +9,7 @@ import { isSameSet } from "./collections.ts";
 
 export class EndpointIndex {
   readonly #byHost = new Groups();
+  /** The endpoints that serve, by service. */
   readonly #byService = new Groups();
   readonly #idle = new Groups();
   /** The tasks that are presumed to serve, by service. */
@@ -27,6 +28,7 @@ export class EndpointIndex {
   /** Replaces an endpoint. Without `before` it adds an endpoint, and without `after` it removes an endpoint. */
   replace(before: NetworkEndpoint | undefined, after: NetworkEndpoint | undefined): void {
     if (before?.ip !== after?.ip || before?.host !== after?.host) this.#remote = undefined;
+    // An endpoint without a task is a node's load balancer. Its change may decide whether presumed tasks are gone.
     if (before?.taskId === "" || after?.taskId === "") {
       this.#nodesVersion += 1;
       for (const serviceId of this.#presumed.keys()) this.#serving.delete(serviceId);
@@ -97,7 +99,10 @@ export class EndpointIndex {
     return this.#nodesVersion;
   }
 
-  /** True if these hosts differ from the hosts before. */
+  /**
+   * Sets the hosts that this node's probes cannot reach, and those among them that it has given up on. True if either
+   * has changed.
+   */
   setUnreachable(hosts: ReadonlySet<string>, forLong: ReadonlySet<string> = new Set()): boolean {
     if (isSameSet(hosts, this.#unreachable) && isSameSet(forLong, this.#longUnreachable)) return false;
     this.#longUnreachable = forLong;
@@ -139,6 +144,10 @@ export class EndpointIndex {
     return reachable.length > 0 ? reachable : this.#lastResort(serviceId, tasks);
   }
 
+  /**
+   * The first of these that exist: presumed tasks on reachable hosts, serving tasks on unreachable hosts, any presumed
+   * tasks, and unhealthy tasks that may stand in.
+   */
   #lastResort(serviceId: string, unreachable: readonly NetworkEndpoint[]): readonly NetworkEndpoint[] {
     const presumed = [...(this.#presumed.get(serviceId) ?? [])].filter((each) => !this.isGone(each));
     const reachable = presumed.filter(({ host }) => !this.#unreachable.has(host));

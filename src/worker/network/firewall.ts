@@ -21,6 +21,7 @@ const outputChain = "SKEP-OUTPUT";
 const ownChains = [inputChain, forwardChain, outputChain];
 
 export function firewallChains(udpPort: number): readonly BaseChain[] {
+  // Published ports go to the load balancer's namespace. `ports` are open on all addresses, and `bound` on only one.
   const publish = ["@ports", ". ip daddr @bound"].map(
     (set) => `meta l4proto . th dport ${set} fib daddr type local dnat to ${balancerAddress}`,
   );
@@ -30,6 +31,7 @@ export function firewallChains(udpPort: number): readonly BaseChain[] {
       hook: "filter hook prerouting priority -310",
       rules: [
         untrackedRule,
+        // Only the swarm's other nodes may send VXLAN packets.
         `udp dport ${udpPort} ip saddr != @peers drop`,
         // A container can send with the address of a peer, even of one that is still unchecked.
         ...["bridge", "veth"].map(
@@ -65,6 +67,7 @@ export function firewallChains(udpPort: number): readonly BaseChain[] {
  */
 export function acceptRules(udpPort: number): readonly string[] {
   return [
+    // The *uplink* connects the host to the balancer, and `skn+` matches the bridges of overlay networks.
     ...[`-i ${uplinkName}`, `-o ${uplinkName}`, "-i skn+ -o skn+"].map(
       (match) => `-A ${forwardChain} ${match} -j ACCEPT`,
     ),
@@ -115,6 +118,7 @@ export function peersText(verb: "add" | "delete", hosts: Iterable<string>): stri
 }
 
 export function portsText(verb: "add" | "delete", ports: Iterable<string>): string {
+  // A port is `tcp/8080`, or `tcp/8080/127.0.0.1` for one address.
   const sets = Map.groupBy([...ports], (port) => (port.includes(".") ? "bound" : "ports"));
   const elementOf = (port: string): string => port.replaceAll("/", " . ");
   return [...sets].map(([set, all]) => elementsText(verb, `ip skep ${set}`, all.map(elementOf))).join("");
@@ -141,9 +145,9 @@ export const removeFirewall: readonly Batch[] = [
 ];
 
 /**
- * The chains that isolate a network. The chain sees the frames of all bridges on the host, and not every kernel can
- * match a bridge's name. So the MAC addresses tell which frames belong to the ingress network. The node's balancer also
- * forwards answers from outside.
+ * The chains that keep the tasks in the ingress network from reaching each other. They see the frames of all bridges on
+ * the host, and not every kernel can match a bridge's name. So the MAC addresses tell which frames belong to that
+ * network. `skl*` leads to the node's balancer, which also forwards answers from outside, and `skx*` is a VXLAN device.
  */
 export function isolationChains(subnet: string): readonly BaseChain[] {
   const { first, mask } = macRangeOf(subnet);

@@ -18,6 +18,8 @@ export interface Flow {
 
 /** Reads the output of `conntrack -L -p udp`. */
 export function parseFlows(listing: string): readonly Flow[] {
+  // A line has the original direction, and then the reply, whose source is the target: `src=… dst=10.0.1.2 sport=…
+  // dport=53 src=10.0.1.11 dst=… sport=53 …`.
   const line = / dst=([\d.]+) sport=\d+ dport=(\d+) .*?src=([\d.]+) dst=[\d.]+ sport=(\d+) /g;
   const flows = new Map<string, Flow>();
   for (const [, ip = "", port = "", target = "", targetPort = ""] of listing.matchAll(line)) {
@@ -26,7 +28,9 @@ export function parseFlows(listing: string): readonly Flow[] {
   return [...flows.values()];
 }
 
-/** The addresses of the frontends that can carry UDP and lose a backend. */
+/**
+ * The addresses of the *frontends*, virtual IPs and ports, that can carry UDP and lose a *backend*: one of their tasks.
+ */
 export function losingAddresses(from: Frontends, to: Frontends): readonly string[] {
   return changedFrontends(from, to)
     .filter(
@@ -47,6 +51,7 @@ export function staleInBalancer(flows: readonly Flow[], frontends: Frontends): r
   const filters = flows.flatMap(({ ip, port, target, targetPort }) => {
     // A gateway leads to the name server and to the host.
     if (ip === target || target === balancerAddress || target === uplinkAddress) return [];
+    // A flow to a virtual IP. Flows to published ports arrive at the balancer's own address instead.
     if (ip !== balancerAddress) return backends.get(ip)?.includes(target) ? [] : `-d ${ip} -r ${target}`;
     const isRight = backends.get(`udp/${port}`)?.includes(`${target}:${targetPort}`);
     return isRight ? [] : `-d ${ip} --dport ${port} -r ${target}`;

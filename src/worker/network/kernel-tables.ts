@@ -47,6 +47,9 @@ export class KernelTables {
   /** The latest reads in a row that led to repairs. */
   #repairing: { readonly sinceMs: number; readonly reads: number; readonly kinds: string } | undefined;
   #interfaces: Tables["balancer"]["interfaces"] = new Map();
+  /**
+   * The devices without a bridge that are reported. `#unbridged` has all of the latest read, for comparing the next.
+   */
   #detached: readonly string[] = [];
   #unbridged: readonly string[] = [];
   #readAtMs = Number.NEGATIVE_INFINITY;
@@ -81,7 +84,7 @@ export class KernelTables {
     return `the network settings of the kernel keep being changed and need repeated repair: ${this.#repairing.kinds}`;
   }
 
-  /** The containers' devices that had no bridge at the latest read. Beside Docker's swarm, two reads count. */
+  /** The containers' devices that had no bridge at the latest read, or beside Docker's swarm at the latest two. */
   get detached(): readonly string[] {
     return this.#detached;
   }
@@ -120,7 +123,7 @@ export class KernelTables {
     this.#isCurrent = false;
   }
 
-  /** Drops the tables. A bridge came or went with the links on it, so a difference is no sign of another program. */
+  /** Forgets what was applied, because a bridge came or went with its links. A difference then counts as no repair. */
   forget(): void {
     this.#applied = undefined;
   }
@@ -159,6 +162,7 @@ export class KernelTables {
       const { have, readError } = known ? { have: known, readError: undefined } : await this.#readOrAssume(kernel);
       const want = wanted(have);
       const changes = changesBetween(have, want);
+      // The last pass only reads, to find out which networks still lack their changes.
       if (changes.length > 0 && tries === triesMax) {
         const vnis = new Set(changes.flatMap((change) => ("vni" in change ? change.vni : [])));
         this.#failed = { vnis, reason: messageOf(failure), hasTunnel: changes.some(({ kind }) => kind === "tunnel") };

@@ -65,6 +65,7 @@ async function probe(
   for (let at = 0; at < count; at++) {
     if (at > 0) await sleep(clock, probeGapMs, signal);
     await sendProbes([target], (_, atMostMs, atLeastMs = 0) => samples.push({ atLeastMs, atMostMs }));
+    // A lost probe adds no sample, and so counts as 0 here.
     if ((samples[at]?.atMostMs ?? 0) <= nearMs) break;
   }
   return samples;
@@ -72,6 +73,7 @@ async function probe(
 
 function targetOn(host: string, networks: Iterable<KnownNetwork>): PathProbeTarget | undefined {
   for (const { head, index } of networks) {
+    // An endpoint without a task is the peer's load balancer, whose kernel answers the probes.
     for (const { ip, taskId, state } of index.on(host))
       if (taskId === "" && state === EndpointState.SERVING)
         return { ip, vni: head.vni, mtu: probeBytes, isTimed: true };

@@ -96,13 +96,14 @@ function portOf(
   device: Device,
   settings: VxlanSettings = { local: "", udpPort: 0 },
 ): readonly (readonly [number, VxlanPort])[] {
+  // `skx4097` is the VXLAN device, or *port*, of the network with that VXLAN ID.
   const vni = Number(/^skx(\d+)$/.exec(device.ifname)?.[1] ?? Number.NaN);
   if (Number.isNaN(vni)) return [];
   return [[vni, { ...settings, mtu: device.mtu, isAttached: device.master === bridgeName(vni) && isUp(device) }]];
 }
 
 function networkOf(port: VxlanPort, forwarding: readonly Forwarding[], neighbours: readonly Neighbour[]): NetworkTable {
-  // An entry that leads past the tunnel counts as missing, so it is replaced.
+  // An entry that should use the WireGuard tunnel and does not counts as missing, so it is replaced.
   const entries = forwarding.filter(
     ({ dst, viaIf }) => dst === undefined || viaIf === tunnelName || !(port.isEncrypted || isInnerAddress(dst)),
   );
@@ -111,7 +112,10 @@ function networkOf(port: VxlanPort, forwarding: readonly Forwarding[], neighbour
   return { port, remote: remoteOf(entries, families.get("ipv4") ?? []), ...(remote6 && { remote6: new Map(remote6) }) };
 }
 
-/** Parses the remote endpoints. Each needs three entries: its host, the bridge port towards it, and the ARP answer. */
+/**
+ * The host of each remote address. An address needs three entries: its host, the bridge port towards it, and the ARP
+ * answer. If one is missing, its host is "".
+ */
 function remoteOf(forwarding: readonly Forwarding[], neighbours: readonly Neighbour[]): ReadonlyMap<string, string> {
   const hosts = new Map<string, string>();
   const bridged = new Set<string>();
@@ -137,6 +141,7 @@ function firewallOf({ firewall, filter }: Listings): FirewallRules | undefined {
   if (listed.length === 0 && lines.length === 0) return undefined;
   const rules = rulesIn(listed);
   const matches = rules.flatMap(({ expr = [] }) => expr.flatMap(({ match }) => match ?? []));
+  // The first rule that tests a destination port is the one for VXLAN.
   const udpPort = Number(matches.find(({ left }) => left?.payload?.field === "dport")?.right) || 0;
   const accepts = new Set(lines.filter((line) => line.startsWith("-A SKEP-")));
   const isIntact =
@@ -163,6 +168,7 @@ function isolationOf(listing: string): IngressIsolation | undefined {
   const listed = parseListed(listing);
   if (listed.length === 0) return undefined;
   const rules = rulesIn(listed);
+  // The first rule tests the ingress subnet. If any rule is missing or altered, the subnet is given as "".
   const { prefix } = (rules[0]?.expr?.[0]?.match?.right ?? {}) as { readonly prefix?: { addr: string; len: number } };
   const subnet =
     prefix && areRulesOf(isolationChains(`${prefix.addr}/${prefix.len}`), rules) ? `${prefix.addr}/${prefix.len}` : "";

@@ -74,7 +74,7 @@ export interface DnsClients {
   /** The tasks whose resolv.conf files are mounted. */
   readonly creatorIds?: () => readonly string[];
   readonly tasks: () => readonly TaskAssignment[];
-  /** Undefined: the engine has not listed them yet. */
+  /** The standalone containers. Undefined: the engine has not listed them yet. */
   readonly plain: () => readonly AttachedContainer[] | undefined;
   readonly engineVersion: () => string | undefined;
 }
@@ -216,6 +216,10 @@ export class Names {
     }
   }
 
+  /**
+   * Says for each container when the name server leaves names outside the swarm to its other servers. `always`: it has
+   * servers of its own. `if internal`: only if all its overlay networks are internal. `never`: Skep forwards even then.
+   */
   #outsideNames({ upstreams, fallback }: HostDns): Omit<NameUpdate, "zones"> {
     const { dnsClients, networks } = this.#modules;
     const tasks: Record<string, OutsideNames> = {};

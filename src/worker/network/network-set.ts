@@ -10,7 +10,7 @@ export class NetworkSet {
   readonly #journal: Journal;
   readonly #count: Gauge;
   readonly #networks = new Map<string, NetworkRows>();
-  /** The tasks of this node that cannot take connections. */
+  /** The IDs of this node's *idle* tasks, which get no connections, whatever the leader's rows say. */
   readonly #idle = new Set<string>();
 
   constructor({ journal, metrics }: { readonly journal: Journal; readonly metrics: Metrics }) {
@@ -42,7 +42,7 @@ export class NetworkSet {
     return unequal;
   }
 
-  /** True if that changed an endpoint. */
+  /** Takes a task out of load balancing, or puts it back. True if that changed one of its endpoints. */
   setIdle({ id, addresses }: TaskAssignment, isIdle: boolean): boolean {
     if (isIdle) this.#idle.add(id);
     else this.#idle.delete(id);
@@ -61,6 +61,8 @@ export class NetworkSet {
       if (known) this.#remove(known);
       return true;
     }
+    // The *head* has the network's own settings, and each *row* is a service or an endpoint. An unknown network needs a
+    // head.
     const network = known ?? (head && new NetworkRows(id, head, this.#idle));
     if (!network) return false;
     this.#networks.set(id, network);

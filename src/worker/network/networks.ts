@@ -234,7 +234,8 @@ export class Networks {
   apply(change: NetworkChange, onApplied: () => void): void {
     // Only a leader that has accepted this host sends changes.
     this.#tunnelGate.open();
-    // A host route needs a task on this node, so the other backends are no substitute.
+    // More backends for a service that has some can wait for a later round. But a route from the host to a fixed
+    // address needs a task on this node, so there the other backends are no substitute.
     const canWait = this.#hostRoutes.length === 0 && isPartOfScaleUp(change, this.rows);
     const unequal = this.#set.apply(change.parts);
     this.#paths.rowsChanged();
@@ -334,6 +335,7 @@ export class Networks {
     // The balancer relays for a task that has other networks beside ingress (see balancer/wanted.ts).
     const others = addresses.filter(({ networkId }) => !this.rows.get(networkId)?.head.ingress);
     const joined = others.length > 0 ? others : addresses;
+    // Throws if a network is not ready, even one that the container itself does not join.
     for (const { networkId } of addresses) this.#bridgeOf(networkId);
     const places = joined.map((address) => this.#placeOf(address));
     const heads = joined.flatMap(({ networkId }) => this.rows.get(networkId)?.head ?? []);
@@ -345,7 +347,7 @@ export class Networks {
     };
   }
 
-  /** Includes the host's servers, because a plain container may get other networks and leave this network. */
+  /** For a standalone container. It includes the host's servers, because the container may later leave this network. */
   dnsForPlain(networkId: string): Promise<DnsOffer> {
     return this.#names.offer(this.rows.get(networkId)?.head.gateway, true);
   }
@@ -406,7 +408,8 @@ export class Networks {
       if (found?.missing !== "") continue;
       const { dataPathAddr, mtu, own } = found;
       const ability = { ...this.#ability, dataPathAddr, mtu, own };
-      // The way to another manager is no reason to leave an address that the host still has.
+      // An address that was chosen automatically stays while the host has it, even if the route to a manager uses
+      // another.
       const isKept = this.#dataPath.address === "" && own?.addresses.includes(this.#ability.dataPathAddr);
       const ignoresNewAddress = isKept && dataPathAddr !== this.#ability.dataPathAddr;
       const next = ignoresNewAddress ? { ...this.#ability, own } : ability;
@@ -426,7 +429,8 @@ export class Networks {
 
   get #dataPath(): DataPath {
     const dataPath = this.#modules.dataPath();
-    // The leader takes the rows from a node that lacks its address, so they alone would not do.
+    // `inUse` is the address to which peers have sent their frames, so the node must not switch to another. The rows
+    // alone would not tell, because the leader takes them from a node that lacks its address.
     const { privateHost } = this.#paths;
     if (["", privateHost].includes(dataPath.address)) return { ...dataPath, inUse: privateHost };
     const isShared = ({ index }: NetworkRows): boolean =>
@@ -450,7 +454,8 @@ export class Networks {
       isRefused: () => this.#reconciler.isTunnelRefused,
       call: kernel?.call?.bind(kernel),
       readableChanged: (signal) => {
-        // The traffic stays readable until the kernel has the change.
+        // `readable` lists the peers that get unencrypted traffic. The leader is told only once the kernel has the
+        // change.
         const programmed = this.#reconciler.progress.waitFor("programmed", signal);
         void programmed.catch(() => undefined).then(abilityChanged);
       },

@@ -203,6 +203,7 @@ export class PathProbe {
     for (const [key, atMs] of this.#searchedMs) if (nowMs >= atMs + search.againMs) this.#searchedMs.delete(key);
     const narrow = [...this.#health]
       .filter(([, { latest, streak }]) => latest === "small" && streak >= search.streak)
+      // Only paths through the encrypted tunnel are searched.
       .filter(([key]) => key === keyOf(paths.get(key)?.host ?? "", true) && !this.#searchedMs.has(key))
       .slice(0, search.pathsMax);
     const targets = narrow.flatMap(([, { answeredBy }]) => answeredBy ?? []);
@@ -300,6 +301,7 @@ function keyOf(host: string, isInTunnel: boolean): string {
   return isInTunnel ? `${host} encrypted` : host;
 }
 
+/** Encrypted traffic uses the port after that of VXLAN. */
 function udpPortOf(head: NetworkHead, isTunnelled: boolean): number {
   return (head.udpPort || defaultUdpPort) + Number(isTunnelled || isEncrypted(head));
 }
@@ -308,6 +310,7 @@ function udpPortOf(head: NetworkHead, isTunnelled: boolean): number {
 function nextTarget({ targets }: Path, health: Health | undefined): PathProbeTarget {
   const losses = health?.latest === "none" ? health.streak : 0;
   const answered = targets.find(({ ip, vni }) => ip === health?.answeredBy?.ip && vni === health.answeredBy.vni);
+  // The target that answered last gets a second chance after one loss, and confirms a lost peer's return.
   const isRecovering = health?.state === "none" && losses === 0;
   return (((losses === 1 || isRecovering) && answered) || targets[losses % targets.length]) as PathProbeTarget;
 }

@@ -27,6 +27,7 @@ export const peerRouteSets: readonly string[] = [
 
 /** They follow the rule that drops the packets of strangers, so only peers get into the sets. */
 export function peerRouteRules(udpPort: number): readonly string[] {
+  // `fib saddr . iif oif missing` holds if the route back to the sender does not use the interface of arrival.
   const plain = `udp dport ${udpPort} iifname != { "lo", "${tunnelName}" }`;
   return [
     `${plain} ip saddr != @unchecked fib saddr . iif oif missing update @strays { ip saddr } drop`,
@@ -88,6 +89,7 @@ export class PeerRoutes {
     const { uncheckedPeers, peers, local, healthOf, warnings, changed } = this.#modules;
     const all = peers();
     const stateOf = (host: string) => (healthOf(host, false) ?? healthOf(host, true))?.state;
+    // A path's state says which probes were answered: `all`, only `small` ones, or `none`.
     const answering = all.filter((host) => this.#unchecked.has(host) && ["all", "small"].includes(stateOf(host) ?? ""));
     const lost = all.filter((host) => !this.#unchecked.has(host) && healthOf(host, false)?.state === "none");
     const none = new Set<string>();
@@ -97,6 +99,7 @@ export class PeerRoutes {
     if (!direct || !strays) return;
     // A peer behind the tunnel sends no unencrypted packets.
     const passed = answering.filter((host) => !strays.has(host) && (direct.has(host) || !healthOf(host, false)));
+    // The saved list may have this host itself, because its address was not known when the list was made.
     if (this.#unchecked.has(local())) passed.push(local());
     const dropped = lost.filter((host) => strays.has(host));
     const accepted = answering.filter((host) => strays.has(host));

@@ -33,10 +33,11 @@ export interface ReconcilerModules extends Environment {
   readonly engine: Engine;
   /** Absent: this node's engine is simulated. */
   readonly kernel: Kernel | undefined;
-  /** The rows of each network, by its id. */
+  /** By its id, the *rows* of each network: its services and endpoints, as the leader has sent them. */
   readonly networks: ReadonlyMap<string, NetworkRows>;
   /** The address by which the rows name this host. */
   readonly local: () => string;
+  /** How this node's frames reach each other host, such as through the encrypted tunnel. */
   readonly paths: (have: Tables) => PathPlan;
   readonly warnings: Pick<Warnings, "set">;
   /** The containers with published ports. Undefined: the engine has not listed them yet. */
@@ -45,7 +46,7 @@ export interface ReconcilerModules extends Environment {
   readonly hostRoutes: () => readonly string[];
   /** By a former internal port of a route, its present one. */
   readonly successors?: () => ReadonlyMap<number, number>;
-  /** Absent: there are none. */
+  /** The peers whose VXLAN packets are accepted on any interface. Absent: there are none. */
   readonly unchecked?: () => ReadonlySet<string> | undefined;
   /** Absent: every published port gets its rule. */
   readonly ports?: Pick<PortListeners, "current" | "allowed">;
@@ -119,7 +120,7 @@ export class Reconciler {
     this.#gathering.notify();
   }
 
-  /** Starts a sweep, because another program may have changed something. */
+  /** Starts a *sweep*, a round that reads the engine and the kernel again. Another program may have changed them. */
   invalidate(): void {
     this.#invalidateCaches();
     this.#fastPath?.invalidate();
@@ -328,6 +329,7 @@ export class Reconciler {
     const heads = routed.map(({ head }) => head);
     this.#fastPath?.want(routed, known, local(), paths.mtu);
     const all = withHostPorts(
+      // Until a leader has sent all networks, the kernel keeps its entries for those that this node does not remember.
       this.#isConfirmed ? known : withUnknown(known, have),
       have,
       heads,

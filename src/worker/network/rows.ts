@@ -11,7 +11,7 @@ import {
 import { networkDigest, networkRowHash, networkRowKey } from "../../model/index.ts";
 import { EndpointIndex } from "./endpoint-index.ts";
 
-/** The rows that a part changed, for the node's memory: keys and encoded rows. */
+/** The rows that a *part*, the leader's update for one network, has changed. They are encoded, for the node's disk. */
 export interface RowsChange {
   readonly put: readonly (readonly [key: string, bytes: Uint8Array])[];
   readonly removed: readonly string[];
@@ -33,6 +33,10 @@ interface KnownRow {
   readonly hash: number;
 }
 
+/**
+ * A *row* is one service or one endpoint of the network, and the *head* has the network's own settings. The digest is a
+ * hash of all rows, by which the leader and the node notice that they differ.
+ */
 export class NetworkRows {
   readonly id: string;
   readonly index = new EndpointIndex();
@@ -89,6 +93,7 @@ export class NetworkRows {
   apply(part: NetworkPart): RowsChange & { readonly isEqual: boolean } {
     this.#head = part.head ?? this.#head;
     const put = part.rows.map((bytes) => [this.put(bytes), bytes] as const);
+    // A whole part replaces all rows, so any row that it lacks is removed.
     const kept = new Set(part.whole ? put.map(([key]) => key) : []);
     const removed = part.whole ? [...this.#rows.keys()].filter((key) => !kept.has(key)) : part.removed;
     for (const key of removed) this.#replace(key, undefined);
@@ -121,6 +126,7 @@ export class NetworkRows {
     return isChanged;
   }
 
+  /** The row as this node uses it. An idle task does not serve, even if the leader says that it does. */
   #used(sent: NetworkRow): NetworkRow {
     if (sent.row?.$case !== "endpoint") return sent;
     const endpoint = sent.row.value;

@@ -43,9 +43,13 @@ export function roomOn({ totalBytes, freeBytes }: Pick<DiskFacts, "totalBytes" |
   };
 }
 
+/** A service's logs and its requests count as two owners. */
 const ownerOf = ({ serviceId, source }: Segment): string => `${serviceId} ${source === requestsSource}`;
 
-/** Returns the segments that remain within the bounds, with gaps for the others. Both lists are ordered by number. */
+/**
+ * Returns the segments that remain within the bounds, with gaps for the others. Both lists are ordered by number. A
+ * *segment* is one file of lines. A *gap* is a segment with a `loss`, which only says why a period's lines are missing.
+ */
 export function withinBounds(all: readonly Segment[], space: number, isExpired: (each: Segment) => boolean): Segment[] {
   const lost = new Map<Segment, Loss>(all.flatMap((each) => (!each.loss && isExpired(each) ? [[each, "age"]] : [])));
   const files = all.filter((each) => !each.loss && !lost.has(each));
@@ -64,12 +68,13 @@ export function withinBounds(all: readonly Segment[], space: number, isExpired: 
     while (owner.own[0]?.source === requestsSource && owner.bytes > requestBytesMax) dropOldest(owner);
   while (bytes > space) dropOldest(owners.reduce((a, b) => (b.bytes > a.bytes ? b : a)));
   while (count > filesMax) dropOldest(owners.reduce((a, b) => (b.own.length > a.own.length ? b : a)));
+  // Existing gaps stay, and each dropped file that had lines becomes one. A `queued` gap stands for a pending copy.
   const gaps = all.flatMap((each) => {
     const loss = each.lines > 0 ? lost.get(each) : undefined;
     if (each.loss === "queued") return isExpired(each) ? { ...each, loss: "age" as const } : each;
     return each.loss ? each : loss ? { ...each, lines: 0, bytes: 0, loss } : [];
   });
-  // Whoever has opened a gap has yet to remove it.
+  // An *open* gap is stored in advance, in case lines get lost. Its author will remove it, so it is never joined.
   const groupOf = (gap: Segment) => (isOpen(gap) ? gap : `${ownerOf(gap)} ${gap.loss}`);
   const joined = [...Map.groupBy(gaps, groupOf).values()].flatMap(fewerGaps);
   return [...owners.flatMap(({ own }) => own), ...joined].sort((a, b) => a.number - b.number);

@@ -57,7 +57,10 @@ export class LogCopier {
     this.#clock = clock;
   }
 
-  /** Stores when a running container's log began, as an open gap. Never rejects. */
+  /**
+   * Stores when a running container's log began, so that a later copy can tell whether the engine has rotated lines
+   * away. It is stored as a *gap*, a record of missing lines, that has no end and so covers nothing. Never rejects.
+   */
   async started(origin: Origin, container: Container, signal: AbortSignal): Promise<void> {
     if (!this.#files.isOn || (await this.#files.beganMsOf(container.id))) return;
     const watch = () => beginningOf(this.#engine, container, this.#clock.now(), signal);
@@ -139,10 +142,12 @@ export class LogCopier {
   async #copy(task: EndedTask, signal: AbortSignal): Promise<boolean> {
     const container = await this.#engine.inspect(task.source, signal);
     if (!container) return this.#giveUp(task);
+    // False if a later task has taken the container over. That task's copy will have these lines too.
     const isOwn = taskIdOf(container) === task.taskId;
     if (isOwn && (isRunning(container) || !this.#files.hasSpace)) return false;
     if (isOwn) {
       const beganMs = await this.#files.beganMsOf(task.source);
+      // Deletes what earlier copies of this container have left. `replace` deletes the files and gaps that match.
       await this.#files.replace((each) => each.source === task.source && !isQueued(each, task));
       await this.#copyLines(task, { ...container, beganMs }, signal);
     }

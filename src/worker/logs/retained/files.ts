@@ -22,6 +22,7 @@ const spanShare = 1 / 8;
 export interface Setting {
   /** 0: off. */
   readonly retentionMs: number;
+  /** The percent of the disk that the files may fill it to. */
   readonly fillPercent: number;
 }
 
@@ -45,7 +46,10 @@ export class RetainedFiles {
   #setting: Setting | undefined;
   /** Since when nothing is missing without a gap. Undefined while retention is off. */
   #beganMs: number | undefined;
-  /** Ordered by number. */
+  /**
+   * Ordered by number. A *segment* is one file of lines, or a *gap*: an empty file whose `loss` says why lines are
+   * missing.
+   */
   #segments: Segment[] = [];
   /** 0 until the directory has been listed. */
   #firstOwnNumber = 0;
@@ -203,8 +207,11 @@ export class RetainedFiles {
     if (growing && !stored) planned.push(growing);
     const isExpired = ({ number, toMs }: Segment): boolean => this.#ages.of(`${number}`, toMs) > retentionMs;
     const kept = withinBounds(planned, space, isExpired);
+    // The oldest gaps beyond the limit are forgotten. So the time since which nothing is missing unnoticed moves past
+    // them.
     const forgotten = new Set(kept.filter(({ loss }) => loss).slice(0, -gapsMax));
     for (const { toMs } of forgotten) this.#beganMs = Math.max(this.#beganMs, Math.min(toMs, this.#clock.now()));
+    // The growing segment keeps its present size in the list until the write has succeeded.
     this.#segments = kept.flatMap((each) => (each === growing ? (stored ?? []) : forgotten.has(each) ? [] : each));
     const numbers = new Set(kept.map(({ number }) => `${number}`));
     for (const key of this.#ages.keys()) if (!numbers.has(key)) this.#ages.forget(key);
@@ -218,6 +225,7 @@ export class RetainedFiles {
     const { disks, hasScratchCopy, beforeDeletion } = this.#modules;
     this.#room = roomOn((await disks?.measure(disks.dataDir)) ?? endlessDisk, fillPercent);
     const { bytesMax, lackingBytes } = this.#room;
+    // A scratch copy borrows space that it will soon give back.
     const room = { lackingBytes, deletableBytes: this.bytes, isBorrowed: hasScratchCopy?.() ?? false };
     this.#shortage = shortageAfter(this.#shortage, room, this.#clock.monotonic());
     if (!this.#shortage.mustDelete) return bytesMax;

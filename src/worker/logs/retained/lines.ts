@@ -48,6 +48,7 @@ export class RetainedLines {
     const containers = [...Map.groupBy(stored, ({ source }) => source).values()]
       .filter((own) => own.some((each) => overlaps(each, this.#period)))
       .sort((a, b) => (a[0]?.fromMs ?? 0) - (b[0]?.fromMs ?? 0));
+    // A *lane* is one such source. A container joins the lane that ends first, or opens a new one if it would overlap.
     const lanes: { toMs: number; readonly containers: (readonly Segment[])[] }[] = [];
     for (const own of containers) {
       let [lane] = lanes.sort((a, b) => a.toMs - b.toMs);
@@ -75,6 +76,7 @@ export class RetainedLines {
     const { since, tail = Number.POSITIVE_INFINITY, stdout, stderr } = this.#options;
     const first = timestampOf(since);
     for (const own of containers) {
+      // The number of leading lines that `tail` leaves out. Whole files within them are not read.
       let skipped = sum(own, ({ lines }) => lines) - tail;
       for (const segment of own) {
         let skip = skipped;
@@ -82,6 +84,7 @@ export class RetainedLines {
         if (skipped >= 0 || !overlaps(segment, this.#period)) continue;
         const { taskId, slot } = segment;
         for await (const part of this.#files.read(segment)) {
+          // Not lines, but a gap: some lines of this file are missing.
           if ("number" in part) {
             yield this.gaps([part]);
             continue;

@@ -59,6 +59,8 @@ export class RetainedRequests {
   async store(): Promise<void> {
     const { proxy, clock, isServing } = this.#modules;
     const mayGetMore = isServing();
+    // A *share* is one service's part of the new requests. It `isCut` if some were dropped from memory before this
+    // call.
     const { shares = [], position = 0 } = proxy?.accessLog.after(this.#position) ?? {};
     const fromMs = this.#storedMs;
     const toMs = clock.now();
@@ -76,12 +78,13 @@ export class RetainedRequests {
       await this.#append(origin, lines, period).catch(failed);
     }
     const open = await this.#openGap();
+    // While the proxy serves, the open gap is renewed once a minute. Once it has stopped, the gap is removed.
     if (mayGetMore ? open && Math.abs(fromMs - open.fromMs) < renewMs : !open) return;
     const gap = { ...served, taskId: this.#modules.bootId, fromMs, toMs: 0, loss: "unsaved" } as const;
     await this.#files.replace(({ number }) => number === open?.number, mayGetMore ? gap : undefined);
   }
 
-  /** Returns that of this boot, and ends that of an earlier one. */
+  /** Returns the open gap of this boot, whose `taskId` holds the boot ID. That of an earlier boot is given its end. */
   async #openGap(): Promise<Segment | undefined> {
     const open = (await this.#all()).find((each) => each.loss === "unsaved" && isOpen(each));
     if (open === undefined || open.taskId === this.#modules.bootId) return open;
@@ -108,6 +111,7 @@ export class RetainedRequests {
       stored = inOrder([...stored, ...(await this.#linesOf(segment, gaps, matches))]).slice(-linesMax - 1);
     }
     const { lines, isCut } = newestWithin(inOrder([...recent.lines, ...without(stored, recent.lines)]), request);
+    // The periods whose requests were lost in memory when the host stopped.
     const cuts = (await this.#all()).filter((each) => each.loss === "unsaved" && overlaps(each, period));
     // The leader leaves out a gap that has ended within a minute of the services' start, as a beginning would.
     const cutMs = (cuts.at(-1)?.toMs ?? 0) + firstSessionMs;

@@ -29,9 +29,11 @@ export async function* linesAndRotation(
   nowMs: number,
   signal: AbortSignal,
 ): AsyncGenerator<LogLine | Span, void, void> {
-  // This comes first, because a container may be removed while its log is read.
+  // `fullLogBytes` is the least that a log holds once it has been rotated: 0 if that is unknown, and undefined if it is
+  // never rotated. `toMs` is the time of its first line. It is read first, because the container may be removed later.
   const toMs = (fullLogBytes === undefined ? 0 : await firstMsOf(engine, id, false, signal)) ?? nowMs;
   if (fullLogBytes === 0 && toMs > (beganMs ?? Infinity)) yield { fromMs: beganMs ?? 0, toMs, loss: "rotated" };
+  // Counts down the bytes that are read. At 0 the log counts as full, and is checked once.
   let lackingBytes = (fullLogBytes || Number.POSITIVE_INFINITY) * countedShare;
   for await (const read of engine.logs(id, options, signal)) {
     yield read;

@@ -104,6 +104,7 @@ export class Attachments implements NetworkAttacher {
     this.#refusals = refusals;
   }
 
+  /** Asks the leader for an address, by adding a request to the report. The request stays in it until `release`. */
   async reserve(asked: AddressRequest, signal: AbortSignal): Promise<Reservation> {
     const shared = this.#sharedWith(asked);
     const request = shared ?? this.#newRequest(asked);
@@ -132,6 +133,10 @@ export class Attachments implements NetworkAttacher {
     }
   }
 
+  /**
+   * Reads a container again before it starts, which connects it to any bridges that have replaced its own. Returns
+   * whether it is attached and publishes ports, and so needs a `refresh` after its start.
+   */
   async prepareStart(idOrName: string, signal: AbortSignal): Promise<boolean> {
     const name = idOrName.replace(/^\//, "");
     const isAttached = this.#containers.all?.some((each) => each.name === name || each.id.startsWith(name));
@@ -139,6 +144,7 @@ export class Attachments implements NetworkAttacher {
     return container?.published !== undefined;
   }
 
+  /** Reads a container again, and waits until its published ports work and its names resolve. */
   async refresh(idOrName: string, signal: AbortSignal): Promise<void> {
     const [container] = await this.#containers.read(idOrName, signal);
     if (container?.published) await this.#modules.networks.published(signal);
@@ -189,6 +195,7 @@ export class Attachments implements NetworkAttacher {
     if (refusal) {
       throw new SwarmError(refusal.kind in httpStatusOf ? (refusal.kind as ErrorKind) : "Unknown", refusal.message);
     }
+    // The request shares the address of an existing container, so it needs no answer.
     if (spec.containerId !== "") return { networkId: spec.network, ip: spec.ip };
     for (const network of this.#modules.networks.rows.values()) {
       if (network.endpointsOf(id) === 0) continue;
@@ -223,6 +230,7 @@ export class Attachments implements NetworkAttacher {
     this.#modules.reportChanged();
   }
 
+  /** Gives a running container the right MAC addresses, and a gateway as its name server. */
   async #adapt(container: AttachedContainer): Promise<void> {
     const { containers, networks } = this.#modules;
     const gateways = container.endpoints.flatMap(({ networkId }) => networks.rows.get(networkId)?.head.gateway ?? []);

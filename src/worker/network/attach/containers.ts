@@ -15,7 +15,9 @@ const retryMs = 1_000;
 export interface AttachedContainersModules extends EngineModules {
   readonly random: Random;
   readonly hasNetworks: () => boolean;
+  /** Gives a running container the right MAC addresses and name server. */
   readonly adapt: (container: AttachedContainer) => Promise<void>;
+  /** Connects a stopped container to the bridges that have replaced those of its networks. */
   readonly reconnect: (container: AttachedContainer, signal: AbortSignal) => Promise<void>;
   readonly defaultGateway: DefaultGateway | undefined;
   /** Called after each read. */
@@ -61,6 +63,7 @@ export class AttachedContainers {
   async #read(idOrName: string | undefined, signal: AbortSignal): Promise<readonly AttachedContainer[]> {
     const { adapt, reconnect, changed } = this.#modules;
     const found = await this.#inspect(idOrName, signal);
+    // A container that has just left its last overlay network is handled once more, to remove its name server.
     const ours = found.filter(({ id, endpoints }) => endpoints.length > 0 || this.#byId.has(id));
     for (const container of ours) {
       await Promise.all([adapt(container), reconnect(container, signal)]).catch((error: unknown) => {

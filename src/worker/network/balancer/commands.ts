@@ -19,7 +19,10 @@ import {
 import { balanceText, interfaceText } from "./rules.ts";
 import { interfaceName, interfacePortName } from "./tables.ts";
 
-/** The uplink is never the narrowest link of a path, even with jumbo frames. */
+/**
+ * The *uplink* is the veth pair between the host and the load balancer's namespace. It is never the narrowest link of a
+ * path, even with jumbo frames.
+ */
 const uplinkMtu = 65_520;
 
 const removeUplink = lines("ip", [`link del ${uplinkName}`, `netns del ${balancerNamespace}`]).map(optional);
@@ -64,6 +67,7 @@ export function balancerPlans(changes: readonly Change[]): { readonly early: Pla
   const steps = changes.map(stepsOf).filter((each) => each !== undefined);
   const all = (step: keyof Steps): readonly string[] => steps.flatMap((each) => each[step] ?? []);
   const has = (kind: Change["kind"]): boolean => changes.some((change) => change.kind === kind);
+  // A *frontend* is a virtual IP or a published port, and its *backends* are the tasks that get its connections.
   const frontends = changes
     .filter((change) => change.kind === "balance")
     .map(({ from, to }) => inBalancer(nft(balanceText(from, to))));
@@ -118,6 +122,7 @@ function stepsOf(change: Change): Steps | undefined {
       return { inside: `addr replace ${change.address} dev ${iface} nodad` };
     case "remove gateway6":
       return { inside: `addr del ${change.address} dev ${iface}` };
+    // A *sender* is another node's balancer. It gets a route for the replies to the clients that it has passed on.
     case "add sender": {
       const { rule, route } = senderLines(change.ip, iface);
       return { routing: `rule add ${rule}`, inside: `route replace ${route}` };
@@ -130,7 +135,8 @@ function stepsOf(change: Change): Steps | undefined {
       return { inside: `addr replace ${change.ip}/32 dev ${iface}` };
     case "remove vip":
       return { inside: `addr del ${change.ip}/32 dev ${iface}` };
-    // A proxy address is a route and not an address, so ARP never ties a task's address to the interface's MAC address.
+    // A *proxy address* is a local task's address that no container has, so the balancer takes its packets. It is a
+    // route and not an address, so ARP never ties a task's address to the interface's MAC address.
     case "add proxy address":
       return {
         inside: `route replace local ${change.ip} dev ${iface} proto static`,

@@ -57,7 +57,10 @@ function interfaceChanges(
   ];
 }
 
-/** Removes an interface and its senders. The routing rules of the senders would outlive the interface. */
+/**
+ * Removes an interface and its *senders*: the other nodes' balancers, to which it routes replies. Their routing rules
+ * would outlive the interface.
+ */
 function removal(vni: number, { senders = new Set() }: BalancerInterface): readonly BalancerChange[] {
   return [
     ...[...senders].map((ip) => ({ kind: "remove sender", vni, ip }) as const),
@@ -71,6 +74,8 @@ function isSameLink(a: InterfaceLink, b: InterfaceLink): boolean {
 
 function addressChanges(vni: number, have: BalancerInterface, want: BalancerInterface): readonly BalancerChange[] {
   return [
+    // `without(a, b)` is what `a` has and `b` lacks. A proxy address is a local task's address that no container has. A
+    // partial one is only half set up in the kernel, so it is added again or removed.
     ...without(have.vips, want.vips).map((ip) => ({ kind: "remove vip", vni, ip }) as const),
     ...without([...have.proxyAddresses, ...(have.partialProxyAddresses ?? [])], want.proxyAddresses).map(
       (ip) => ({ kind: "remove proxy address", vni, ip }) as const,
@@ -87,6 +92,7 @@ function addressChanges(vni: number, have: BalancerInterface, want: BalancerInte
 
 function routerChanges(vni: number, have: BalancerInterface, want: BalancerInterface): readonly BalancerChange[] {
   const changes: BalancerChange[] = [];
+  // An interface is outbound if its network's tasks may reach the outside through the balancer.
   if (have.isOutbound !== want.isOutbound) changes.push({ kind: "set outbound", vni, isOutbound: !have.isOutbound });
   if (have.gateway6 === want.gateway6) return changes;
   if (have.gateway6) changes.push({ kind: "remove gateway6", vni, address: have.gateway6 });

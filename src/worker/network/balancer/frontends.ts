@@ -18,7 +18,10 @@ const frontendsPerMap = 64;
 /** The largest subnet has this many addresses. */
 const keysPerFrontend = 2 ** 24;
 
-/** The map that holds the frontend's backends, and the key of its first backend. */
+/**
+ * The map that holds the frontend's backends, and the key of its first backend. `tcp/8080` is number 16 in the map
+ * `backends/tcp/8064`, so its keys start at 16 × `keysPerFrontend`.
+ */
 export function backendKeysOf(frontend: string): { readonly map: string; readonly offset: number } {
   const cut = Math.max(frontend.lastIndexOf("."), frontend.lastIndexOf("/")) + 1;
   const number = Number(frontend.slice(cut));
@@ -56,6 +59,8 @@ function frontendText(
   after: readonly string[] = [],
 ): string {
   const at = parseFrontend(frontend);
+  // For a virtual IP and for a port: the map that leads to the chain, the key in it, the rules' prefix, and the NAT
+  // statement.
   const [jumps, key, match, dnat] =
     "ip" in at
       ? [
@@ -68,6 +73,7 @@ function frontendText(
   const { map, offset } = backendKeysOf(frontend);
   const chain = `${table} ${frontend}`;
   const oldKeys = before.slice(0, -1).map((_, position) => String(offset + position));
+  // Leaves the frontend with an empty chain, by clearing the old one or by creating it.
   const empty =
     before.length > 0
       ? `flush chain ${chain}\n${elementsText("delete", `${table} ${map}`, oldKeys)}`

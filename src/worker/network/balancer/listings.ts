@@ -29,6 +29,7 @@ export interface BalancerLists {
 export function balancerOf(lists: BalancerLists): Balancer {
   const interfaces = new Map<number, BalancerInterface>();
   for (const port of lists.links) {
+    // `skl4097` is the host's end of the balancer's interface in the network with the VXLAN ID 4097.
     const vni = /^skl(\d+)$/.exec(port.ifname)?.[1];
     if (vni !== undefined) interfaces.set(Number(vni), interfaceOf(Number(vni), port, lists));
   }
@@ -43,6 +44,7 @@ function interfaceOf(
   const name = interfaceName(vni);
   const device = devices.find(({ ifname }) => ifname === name);
   const addresses = device?.addr_info?.filter(({ family }) => family === "inet") ?? [];
+  // The interface's own address has the network's prefix. The /32 addresses are virtual IPs.
   const own = addresses.find(({ prefixlen }) => prefixlen !== 32);
   const routed = routes
     .filter(({ dev, protocol }) => dev === name && protocol === staticProtocol)
@@ -52,6 +54,7 @@ function interfaceOf(
     .flatMap(({ mac }) => ipOf(mac) ?? []);
   const isAttached =
     port.master === bridgeName(vni) && isUp(port) && isUp(device) && ruleset.some(({ rule }) => rule?.table === name);
+  // A *proxy address* is a local task's address that the balancer answers for. It needs a route and a bridge entry.
   const partialProxyAddresses = [...without(routed, new Set(bridged)), ...without(bridged, new Set(routed))];
   const gateway6 = device?.addr_info?.find(({ family, local }) => family === "inet6" && !local?.startsWith("fe80:"));
   const senders = sendersIn(name, routes, routing);
@@ -68,6 +71,7 @@ function interfaceOf(
 
 type Jump = readonly [key: unknown, verdict: { readonly goto?: { readonly target: string } }];
 
+/** Undefined: the rules are missing or altered. A *frontend* is a virtual IP or a port, and has one chain. */
 function rulesOf(ruleset: readonly Listed[]): BalancerRules | undefined {
   const rules = rulesIn(ruleset).filter(({ table }) => table === balancerTable);
   const jumps = [...elementsIn<Jump>(ruleset, "addresses"), ...elementsIn<Jump>(ruleset, "ports")];
@@ -80,6 +84,7 @@ function rulesOf(ruleset: readonly Listed[]): BalancerRules | undefined {
   const fixed = rules.filter(({ chain }) => !frontends.has(chain));
   const backends = [...frontends.values()].flat();
   const entries = [...maps.values()].reduce((sum, { size }) => sum + size, 0);
+  // A frontend's last backend is in its rule, and all others are in a map. Any further map entry is a stray.
   const isIntact = !backends.includes("") && backends.length === entries + frontends.size;
   if (!isIntact || !areRulesOf(balancerChains, fixed)) return undefined;
   const gateways = new Set(elementsIn<string>(ruleset, "gateways"));
@@ -111,6 +116,7 @@ function backendsOf(frontend: string, rules: readonly ListedRule[], maps: Backen
   if (rules.length === 1) return [last];
   const { map, offset } = backendKeysOf(frontend);
   const entries = maps.get(map);
+  // With several backends, the first rule has a round-robin counter: `numgen inc mod BACKENDS offset FIRST_KEY`.
   const count = rules[0]?.expr?.at(-2)?.mangle?.value?.numgen;
   if (rules.length > 2 || !entries || count?.offset !== offset || count.mod > entries.size + 1) return [""];
   const others = Array.from({ length: count.mod - 1 }, (_, position) => entries.get(offset + position) ?? "");

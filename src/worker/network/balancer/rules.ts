@@ -20,6 +20,7 @@ const sets = [
   `set ${udpSeen.name} { type ipv4_addr; flags dynamic; size ${udpSeen.size}; }`,
   "map addresses { type ifname . ipv4_addr : verdict; }",
   "map ports { type inet_proto . inet_service : verdict; }",
+  // Tasks on Down nodes. All connections to a `lost` one are reset, but only new ones to an `avoided` one.
   "set lost { type ipv4_addr; }",
   "set avoided { type ipv4_addr; }",
   "set gateways { type ipv4_addr; }",
@@ -36,6 +37,7 @@ const reusedPortRule = `tcp flags & (syn | ack) == syn ct status dnat ct status 
 
 export const balancerChains: readonly BaseChain[] = [
   {
+    // Sends a packet for a virtual IP or a published port, a *frontend*, to the chain that picks one of its tasks.
     name: "c_pre",
     hook: "nat hook prerouting priority -100",
     rules: [
@@ -45,6 +47,7 @@ export const balancerChains: readonly BaseChain[] = [
     ],
   },
   {
+    // Chooses the source address. It is the balancer's own, unless the client's is kept or a service has a fixed one.
     name: "c_post",
     hook: "nat hook postrouting priority 100",
     rules: [
@@ -115,7 +118,10 @@ function setText(name: string, from: ReadonlySet<string> = new Set(), to: Readon
   return elementsText("delete", set, without(from, to)) + elementsText("add", set, without(to, from));
 }
 
-/** Makes an interface accept the frames for its proxy addresses, which carry the MAC addresses of the tasks. */
+/**
+ * Makes an interface accept the frames for its *proxy addresses*, the addresses of local tasks that no container has.
+ * Those frames carry the MAC addresses of the tasks.
+ */
 export function interfaceText(device: string): string {
   const hook = `filter hook ingress device "${device}" priority 0`;
   const rules = ["meta pkttype other fib daddr type local meta pkttype set host"];

@@ -13,9 +13,10 @@ const portCount = firstInternalPort - firstPort;
 const stride = 4_099;
 
 export interface TaskPort {
+  /** The balancer's port that leads to any task of the service. `port` leads only to this task. */
   readonly internalPort: number;
   readonly port: number;
-  /** The same on every node. */
+  /** The value of the session cookie that selects the task. It is the same on every node. */
   readonly cookie: string;
   /** Set for a task in another zone, which keeps its sessions but gets no new ones from this node. */
   readonly isDistant?: true;
@@ -26,6 +27,7 @@ export interface TaskPort {
 export function taskPortsOf(ingress: KnownNetwork, prefer?: Preference): readonly TaskPort[] {
   const services = [...ingress.services()];
   const taken = new Set(services.flatMap(({ ports }) => ports.map(({ published }) => published)));
+  // Takes the first unused port from `wish` on, wrapping around. Undefined: all are taken.
   const free = (wish: number): number | undefined => {
     for (let at = wish; taken.size < portCount; at++) {
       const port = firstPort + (at % portCount);

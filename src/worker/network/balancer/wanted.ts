@@ -16,6 +16,7 @@ import { addressFrontend, type Balancer, type BalancerInterface, type BalancerRu
 import { taskPortsOf } from "./task-ports.ts";
 import { zonePreference } from "./zones.ts";
 
+/** A virtual IP or a port, with the addresses of the tasks that get its connections. */
 type Frontend = readonly [frontend: string, backends: readonly string[]];
 
 /** `local`: this host's data-path address. `successors`: by a former internal port of a route, its present one. */
@@ -33,12 +34,14 @@ export function wantedBalancer(
     const relays = network.head.ingress ? relaysOf(own, networks, local) : new Map<string, string>();
     const iface = interfaceOf(network, own, relays);
     if (!iface) continue;
+    // The published ports whose tasks see the client's own address, and the other balancers that get replies for them.
     const kept = network.head.ingress ? keptClients(network, local) : undefined;
     interfaces.set(network.head.vni, kept?.senders.size ? { ...iface, senders: kept.senders } : iface);
     sources.push({ ...fixedSources(network, own), strict: new Set(strictTargets([...own, ...(kept?.strict ?? [])])) });
     if (kept) clients = clientSetsOf(kept, network.head.vni);
     for (const [frontend, backends] of frontendsOf(network, relays, local)) frontends.set(frontend, backends);
   }
+  // When another service takes over a site's route, the route's former port leads to that service's tasks too.
   for (const [former, present] of successors) {
     const backends = frontends.get(`tcp/${present}`);
     if (backends && !frontends.has(`tcp/${former}`)) frontends.set(`tcp/${former}`, backends);
@@ -50,6 +53,10 @@ export function wantedBalancer(
   return { interfaces, rules: { frontends, ...refused, ...(clients && { clients }), ...mergeSources(sources) } };
 }
 
+/**
+ * The tasks on Down nodes. All connections to a `lost` one are reset. An `avoided` one may still run but is not a
+ * backend, so only new connections to it are reset.
+ */
 function refusedAddresses(networks: readonly KnownNetwork[], local: string): Pick<BalancerRules, "lost" | "avoided"> {
   const lost = new Set<string>();
   const avoided = new Set<string>();
@@ -116,6 +123,7 @@ function interfaceOf(
     vips: new Set(
       ingress ? [] : [...network.services()].flatMap(({ vip, formerVip = "" }) => [vip, formerVip].filter(Boolean)),
     ),
+    // The local addresses that no container has. The balancer takes their packets, and refuses or relays them.
     proxyAddresses: new Set([...ended.map(({ ip }) => ip), ...relays.keys()]),
   };
 }

@@ -46,6 +46,8 @@ export const clientChains: readonly BaseChain[] = [
     name: "c_zone",
     hook: "filter hook prerouting priority -300",
     rules: [
+      // A *sender* is the balancer of the node that the client reached. A source outside the ingress subnet is a client
+      // that a sender has passed on. `@ll,80,16` is the last two bytes of the sender's MAC address.
       "iifname @ingress fib saddr . iif oif missing meta mark set ether saddr map @senders ct original zone set @ll,80,16",
     ],
   },
@@ -54,13 +56,19 @@ export const clientChains: readonly BaseChain[] = [
 const toStrict = "meta l4proto . th dport . ip daddr @strict";
 
 export const clientRules = {
-  /** For the first packet before its translation, while it has its published port. */
+  /**
+   * For the first packet before its translation, while it has its published port. Marks the connection if it comes from
+   * a sender, or from the host to a kept port or to a host port's alias address.
+   */
   from: [
     `meta mark > ${keepMark} ct mark set meta mark`,
     `iifname "${balancerUplink}" meta l4proto . th dport @kept ct mark set ${keepMark}`,
     `iifname "${balancerUplink}" ip daddr ${aliasSubnet} ct mark set ${keepMark}`,
   ],
-  /** A task would not send its replies to the gateway if the client is in an overlay subnet. */
+  /**
+   * After the translation. The client is kept only if the route to it leads through the host, because a task would not
+   * send its replies to the gateway if the client is in an overlay subnet.
+   */
   way: [
     `ct state new ct mark >= ${keepMark} ip saddr != ${uplinkSubnet} fib saddr oifname "${balancerUplink}" meta mark set ${keepMark}`,
     `ct mark ${keepMark} ct mark set ${uplinkMark}`,
@@ -72,7 +80,9 @@ export const clientRules = {
   forward: `ct mark > ${keepMark} oifname @ingress accept`,
   /** Only the tasks of an outbound network have the balancer as their default gateway. */
   keep: `meta mark ${keepMark} oifgroup ${outboundGroup} accept`,
+  /** Gives a client of a strict target the reserved address, if `keep` has not accepted it. */
   hide: `meta mark { ${keepMark}, ${outsideMark} } ${toStrict} snat to ${unknownClientAddress}`,
+  /** A sender's connection that could not keep its client's address. */
   masquerade: `ct mark > ${keepMark} masquerade`,
 } as const;
 

@@ -19,8 +19,9 @@ export interface KeptClients {
    */
   readonly senders: ReadonlySet<string>;
   /**
-   * The tasks with strict ports whose replies would return here. Otherwise only the task's own balancer hides a client,
-   * but a masqueraded connection to a task with only the ingress network would bypass that balancer.
+   * The tasks with *strict* ports, whose clients must never appear to come from the overlay subnet. They are listed
+   * only while replies would return here. Otherwise only the task's own balancer hides a client, but a masqueraded
+   * connection to a task with only the ingress network would bypass that balancer.
    */
   readonly strict: readonly NetworkEndpoint[];
 }
@@ -33,6 +34,8 @@ export function keptClients(ingress: KnownNetwork, local: string): KeptClients {
   for (const endpoint of ingress.endpoints()) {
     if (endpoint.state === EndpointState.ENDED) continue;
     if (endpoint.strict) strict.push(endpoint);
+    // An endpoint without a task is a node's balancer. A task with a node-local network may have its default route
+    // there, so its replies would bypass the balancer.
     if (endpoint.taskId === "") balancers.push(endpoint);
     else if (endpoint.hasLocalNetwork && endpoint.state === EndpointState.SERVING) misrouted.add(endpoint.serviceId);
   }

@@ -27,6 +27,8 @@ export function forward(
   { servers, doubtsNxDomain, isTcp }: Upstreams & { readonly isTcp: boolean },
   { exchange, clock }: ForwardModules,
 ): Promise<Uint8Array | undefined> {
+  // SERVFAIL, REFUSED and silence lead to the next server. With `doubtsNxDomain`, as in old engines, so does an
+  // NXDOMAIN that is not authoritative.
   const isFinal = (answer: Uint8Array | undefined): boolean => {
     const { code = responseCodes.servFail, isAuthoritative = false } = (answer && headerOf(answer, query)) ?? {};
     if (code === responseCodes.nxDomain) return isAuthoritative || !doubtsNxDomain;
@@ -46,12 +48,14 @@ export function forward(
     };
     const ask = (at: number): void => {
       const server = servers[at];
+      // Both the timer and a failure ask for the next server, so it may have been asked already.
       if (server === undefined || at !== tries.length || tries.some(({ answer }) => isFinal(answer))) return;
       tries.push({ isOver: false });
       after(nextMs, () => ask(at + 1));
       const cancel = exchange({ server, isTcp }, query, (answer) => {
         tries[at] = { isOver: true, answer };
         ask(at + 1);
+        // Done, unless a server that is still awaited comes before the first final answer.
         const first = tries.find((each) => !each.isOver || isFinal(each.answer));
         if (!first || first.isOver) finish();
       });

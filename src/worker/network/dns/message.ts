@@ -55,8 +55,10 @@ export function parseQuery(message: Uint8Array): Query | undefined {
   if (!question) return malformed;
   let edns: Query["edns"];
   let at = question.end;
+  // The header counts the answer, authority and additional records. Only the OPT record, which is EDNS, matters.
   for (let left = wordAt(message, 6) + wordAt(message, 8) + wordAt(message, 10); left > 0; left -= 1) {
     const fields = afterName(message, at);
+    // After its name, a record has 10 bytes: type, class, TTL and the length of its data.
     at = fields + 10 + wordAt(message, fields + 8);
     if (at > message.length) return malformed;
     if (wordAt(message, fields) !== recordTypes.opt) continue;
@@ -86,10 +88,12 @@ export function answerTo(query: Query, code: ResponseCode, records: Records, isT
   putWords(answer, 2, [header, question ? 1 : 0, count, 0, edns ? 1 : 0]);
   let at = start;
   for (const data of records.data.slice(0, count)) {
+    // Each record's name is a pointer to the name in the question, which follows the header.
     putWords(answer, at, [0xc000 | headerBytes, records.type, classes.internet, 0, records.seconds, data.length]);
     answer.set(data, at + recordBytes);
     at += recordBytes + data.length;
   }
+  // The OPT record has an empty name, and carries the upper bits of the response code.
   if (edns) putWords(answer, at + 1, [recordTypes.opt, ownBytesMax, (responseCodes[code] >> 4) << 8]);
   return answer;
 }

@@ -85,6 +85,9 @@ export class NameServer {
 
   /** After REFUSED, the engine asks the container's next server. Undefined: the host's servers get the query. */
   #codeForOutside({ endpoint: { owner, serviceId }, zones }: Client): ResponseCode | undefined {
+    // Whether outside names are left to the container's other servers: `always` if the user chose them, or only `if
+    // internal`, when all its overlay networks are internal. With `never`, Skep forwards even then. Undefined: it has
+    // no other servers.
     const left = serviceId === "" ? (this.#containers[owner] ?? "if internal") : this.#tasks[owner];
     if (left !== "never" && zones.every(({ isInternal }) => isInternal)) return left ? "refused" : "nxDomain";
     return left === "always" || this.#upstreams.servers.length === 0 ? "refused" : undefined;

@@ -22,6 +22,7 @@ export interface DnsOffer {
  * uses no search domain with `ndots:0`, so that option becomes `ndots:1`.
  */
 export function dnsOf(asked: DnsSettings, { nameservers: [own, ...others], inherited }: DnsOffer): DnsSettings {
+  // `asked` has the user's settings, and `own` is Skep's name server.
   if (own === undefined) return asked;
   const nameservers = [...new Set([own, ...firstGiven(asked.nameservers, others)])];
   const given = firstGiven(asked.options, inherited?.options);
@@ -34,6 +35,7 @@ export function dnsOf(asked: DnsSettings, { nameservers: [own, ...others], inher
 
 const engineResolver = "127.0.0.11";
 const mark = "# Skep: names of services before host names";
+/** Matches the three lines that `withSearchDomain` appends. */
 const added = new RegExp(`^${mark}\\nsearch .*\\noptions ndots:1\\n`, "gm");
 
 /**
@@ -54,7 +56,8 @@ export function resolvConfOf(
 ): string | undefined {
   const options = firstGiven(asked?.options, inherited?.options);
   if (options.some(isNdots)) return undefined;
-  // musl asks all listed servers at once, so they also get the names of services.
+  // An engine that cannot forward to IPv6 servers lists them in the file. Other servers stay out of it, because musl
+  // asks all listed servers at once, so they would also get the names of services.
   const direct = forwardsIpv6 ? [] : (asked?.nameservers ?? []).filter((server) => server.includes(":"));
   const servers = [engineResolver, ...direct];
   const lines = [

@@ -116,6 +116,8 @@ export class Shadowing {
     if (!container?.isRunning || container.resolvConf === undefined) return;
     const { id, name, resolvConf, networkCount, endpoints } = container;
     const { needsSearchDomain, secondServer } = affected.get(name) ?? affected.get(id) ?? {};
+    // A task is listed by its name, and its local networks have been checked. A standalone container gets the domain
+    // only if all its networks are overlay networks.
     const getsDomain = needsSearchDomain && (affected.has(name) || networkCount === endpoints.length);
     if (!getsDomain && secondServer === undefined) return;
     const amend = (text: string): string => {
@@ -136,6 +138,7 @@ export class Shadowing {
     const containers = new Map<string, { readonly taskId: string; readonly joined: NetworkRows[] }>();
     for (const network of networks())
       for (const { serviceId, taskId, names } of network.index.on(local())) {
+        // An endpoint without a service is a standalone container, whose ID is in `taskId`.
         const container = serviceId === "" ? taskId : (names[0] ?? "");
         // An id with a slash is an attachment that has no container yet.
         if (container === "" || container.includes("/")) continue;

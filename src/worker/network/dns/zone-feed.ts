@@ -79,6 +79,7 @@ function endpointOf(
   { ip, taskId, serviceId, names, state, presumedState }: NetworkEndpoint,
   isServing: boolean,
 ): ZoneEndpoint {
+  // LOST means that its node is Down. With a `presumedState`, the task may still run there.
   const isGone = state === EndpointState.ENDED || (state === EndpointState.LOST && presumedState === undefined);
   const ip6 = ipv6Of(head, ip);
   return {

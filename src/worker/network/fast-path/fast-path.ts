@@ -26,6 +26,10 @@ export interface FastPathModules extends Omit<Environment, "random"> {
   readonly call: (batch: Batch) => Promise<string | undefined>;
 }
 
+/**
+ * The *fast path* is a set of nft rules that hands a frame from one device on a bridge straight to another, past the
+ * bridge and the host's firewall hooks.
+ */
 export class FastPath {
   readonly #modules: FastPathModules;
   readonly #wake = new Wake();
@@ -59,7 +63,8 @@ export class FastPath {
     const keyOf = ({ ip, state }: NetworkEndpoint): string => `${ip} ${state}`;
     const states = new Set(own.map(keyOf));
     const starting = new Set(own.flatMap(({ state, serviceId }) => (state === EndpointState.IDLE ? serviceId : [])));
-    // Replicas that start together get their chains when the last one runs, or at the next sweep.
+    // A new container's device needs its own chain. Replicas that start together get theirs when the last one runs, or
+    // at the next sweep. An IDLE endpoint takes no connections yet.
     const canWait = (each: NetworkEndpoint): boolean =>
       this.#states.has(keyOf(each)) || (each.state === EndpointState.SERVING && starting.has(each.serviceId));
     const isKnown = this.#wanted && isSame(this.#wanted, wanted) && own.every(canWait);
@@ -110,6 +115,7 @@ export class FastPath {
   async #apply(wanted: FastNetworks): Promise<void> {
     const { call } = this.#modules;
     this.#isEmpty = false;
+    // The tables name devices that are gone after a boot, which would make a saved copy of the ruleset fail to load.
     if (wanted.size > 0 && !this.#isProtected) {
       await call(protectSavedRulesets);
       this.#isProtected = true;

@@ -26,6 +26,7 @@ export const declarations: readonly string[] = [
   // The MAC addresses of this node's endpoints. A task on another node cannot claim them.
   "set own { type ether_addr; }",
   "set balancers { type ipv4_addr; }",
+  // The addresses of local tasks that no container has, and that this node's balancer answers for.
   "set relayed { type ipv4_addr; }",
   // Kernels before 6.5 cannot test whether a map has a key, so `heard` repeats the keys of `local`.
   `set heard { type ether_addr; ${learned} }`,
@@ -63,8 +64,10 @@ export function chainsOf(
   return new Map<string, readonly string[]>([["c_send", [toLocal, toRemote]], ...ofPorts]);
 }
 
+// A sender that is already known takes the fast path. Otherwise its frame teaches its port, and passes the bridge.
 const fromLocal = [...["ip", "ip6"].map((type) => `ether type ${type} ether saddr @heard goto c_send`), learnLocal];
 
+/** The chains for frames from a container, from the node's load balancer, and from other nodes through VXLAN. */
 const overlayChains = {
   c_task: fromLocal,
   c_balancer: fromLocal,

@@ -23,6 +23,7 @@ export const listTables: Batch = { command: ["nft", "-j", "list", "ruleset", "ne
 
 type Sets = Readonly<Record<(typeof setNames)[number], ReadonlySet<string>>>;
 
+/** One network on the *fast path*, whose nft rules hand a frame from one device of a bridge straight to another. */
 export interface FastNetwork {
   /** Set for the ingress network. */
   readonly ingressSubnet: string | undefined;
@@ -45,6 +46,7 @@ export function fastNetworks(
   const none = new Set<string>();
   for (const { head, index } of networks) {
     const isolation = head.ingress ? tables.isolation : undefined;
+    // The ingress network gets no fast path until the rules that keep its tasks apart are wanted for this subnet.
     if (head.ingress && isolation?.subnet !== head.subnet) continue;
     const own = new Set([...index.on(local)].map(({ ip }) => macOf(ip)));
     const relayed = isolation && tables.balancer.interfaces.get(head.vni)?.proxyAddresses;
@@ -108,6 +110,7 @@ function tableChange(
   const chains = chainsOf(ingressSubnet, segmentMax);
   const mark = [ruleMark, ingressSubnet, segmentMax].filter(Boolean).join(" ");
   const ruleText = (chain: string, rule: string): string => `add rule ${table} ${chain} ${rule} comment "${mark}"\n`;
+  // An intact table only gets the differences. Any other table is written anew.
   const isKept = isIntact(listed, chains, mark);
   const kept = isKept ? listed : [];
   const hooked = new Set(kept.flatMap(({ chain }) => (chain && !chains.has(chain.name) ? chain.name : [])));

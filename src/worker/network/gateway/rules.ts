@@ -73,6 +73,8 @@ export const routingChains: readonly BaseChain[] = [
       "meta mark set 0",
       lastHopRule("ip ttl"),
       "ct direction reply meta mark set ct mark accept",
+      // `n*` are the balancer's interfaces in overlay networks. A task's packet that is neither translated nor for the
+      // balancer itself is outbound. The mark routes it through the *uplink*, the link to the host.
       `iifname "n*" ct mark 0 ct status ! dnat fib daddr . iif type != local meta mark set ${uplinkMark}`,
       ...clientRules.way,
     ],

@@ -32,6 +32,7 @@ export class FirewallMonitor {
   readonly #wake = new Wake();
   #counts: Counts = new Map();
   #lost: readonly Traffic[] = [];
+  /** The number of coming checks that adapt to the firewall: they move Skep's jump and join a zone of firewalld. */
   #adaptations = 1;
   #isLegacy: boolean | undefined;
 
@@ -72,7 +73,8 @@ export class FirewallMonitor {
     this.#counts = counts;
     await this.#placeOutputJump();
     if (this.#adaptations > 0 || isNew) await this.#adapt();
-    // Without a closed chain, the user's rules drop single clients on purpose.
+    // Traffic is *lost* if none of its packets has passed since the last check. A chain is *closed* if it drops by
+    // default. Without a closed chain, the user's rules drop single clients on purpose.
     const chainsOf = lost.length > 0 ? await this.#closedChains() : () => [];
     const closed = lost.filter((kind) => chainsOf(kind).length > 0);
     // A new loss waits for the next check, because the adaptation may have ended it.
@@ -100,6 +102,7 @@ export class FirewallMonitor {
       if (await this.#change(program, input))
         log.info("moved SKEP-FORWARD before the firewall's last rule", { program });
     }
+    // Adds each of Skep's devices to the first zone of firewalld that takes it.
     for (const tries of joinZone) for (const batch of tries) if ((await call(batch)) !== undefined) break;
   }
 

@@ -27,6 +27,7 @@ export async function despiteNativeRules(batch: Batch, run: (batch: Batch) => Pr
   const [program, ...words] = batch.command;
   const family = families[program];
   if (!family || result.code <= 0 || !/is incompatible|Parsing nftables rule failed/.test(result.stderr)) return result;
+  // Matches `-S`, or `-C` or `-D` with a plain jump such as `FORWARD -j SKEP-FORWARD`.
   const [, verb, wanted] = /-(S|[CD](?= (\S+ -j \S+)$))/.exec(words.join(" ")) ?? [];
   if (verb === undefined) return result;
   const listing = await run({ command: ["nft", "-j", "list", "table", family, "filter"] });

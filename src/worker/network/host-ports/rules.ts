@@ -27,16 +27,22 @@ const table = "inet skep_ports";
 /** Marks Skep's routes among the routes of the uplink. */
 const routeProtocol = "202";
 
+// The host has no route into an overlay network. So each container with host ports gets an *alias*: a link-local
+// address that the load balancer's namespace translates to the container's. The *uplink* leads to that namespace.
 const port = "inet_proto . inet_service";
 const addressAndPort = "ipv4_addr . inet_service";
 const sets = [
   `map ports { type ${port} : ${addressAndPort}; }`,
   `map bound { type ${port} . ipv4_addr : ${addressAndPort}; }`,
+  // The ports on which the engine's proxy, docker-proxy, may listen.
   `set proxied { type ${port}; }`,
+  // The containers' own ports and addresses, to which the engine sends clients.
   `set targets { type ${port} . ipv4_addr; }`,
   `set targets6 { type ${port} . ipv6_addr; }`,
   "map aliases { type ipv4_addr : ipv4_addr; }",
+  // The aliases for the services' fixed addresses that the host itself must reach.
   "map fixed { type ipv4_addr : ipv4_addr; }",
+  // The protocols in which the proxy has had a client within the last 3 s.
   "set proxying { type inet_proto; flags dynamic, timeout; timeout 3s; size 8; }",
 ];
 
@@ -167,7 +173,10 @@ export function isAlias(ip: string): boolean {
   return subnet !== undefined && isInSubnet(parseIpv4(ip) ?? 0, subnet);
 }
 
-/** The host's own addresses and links among the aliases. A link such as 169.254.0.0/16 would leave no alias. */
+/**
+ * The host's own addresses and subnets within the range of aliases. A subnet that covers the whole range, such as
+ * 169.254.0.0/16, is ignored, because it would leave no alias.
+ */
 export function reservedIn(links: readonly Device[]): readonly Subnet[] {
   const around = (ip: string, prefix: number): readonly Subnet[] => {
     const at = parseIpv4(ip) ?? 0;

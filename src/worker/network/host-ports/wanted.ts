@@ -16,11 +16,15 @@ export interface Publisher {
   readonly bindings: readonly PortBinding[];
 }
 
+/**
+ * The host has no route into an overlay network. So each such container gets an *alias* from this link-local range,
+ * which the load balancer translates to the container's address.
+ */
 const aliasPool = parseSubnet(aliasSubnet) ?? { first: 0, prefix: 32 };
 
 /**
  * `heads`: the networks whose gateway is the balancer. Without `publishers` the engine has not answered yet, and the
- * kernel's entries stay. `fixed` is the result of `fixedTargets`.
+ * kernel's entries stay. `fixed` maps each fixed address that the host itself must reach to a local task's address.
  */
 export function withHostPorts(
   tables: Tables,
@@ -29,10 +33,11 @@ export function withHostPorts(
   publishers: readonly Publisher[] | undefined,
   fixed: ReadonlyMap<string, string> = new Map(),
 ): Tables {
-  // The next round may take these tables for the kernel's.
+  // The next round may take these tables for the kernel's, so they keep `reserved`: the host's own addresses among the
+  // aliases.
   const want = have.reserved ? { ...tables, reserved: have.reserved } : tables;
   const { rules } = want.balancer;
-  // The table from the boot has no routes.
+  // There is no balancer. A table without routes is the one from the boot, and stays until the engine has answered.
   if (!rules) return !publishers && have.hostPorts?.routes.size === 0 ? { ...want, hostPorts: have.hostPorts } : want;
   const before = aliasesIn(have.balancer.rules?.frontends ?? new Map());
   const reachable = publishers && inNetworks(publishers, heads);
@@ -90,6 +95,7 @@ function aliasesFor(
   for (const ip of ips) {
     let alias = aliases.get(ip) ?? before.get(ip);
     if (alias !== undefined && ofHost.has(alias)) alias = undefined;
+    // Takes the first free alias, starting at a position that follows from the container's address.
     for (let at = parseIpv4(ip) ?? 0; alias === undefined && taken.size < size; at += 1) {
       const candidate = ipv4Text(aliasPool.first + (at % size));
       if (!taken.has(candidate)) alias = candidate;

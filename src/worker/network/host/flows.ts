@@ -12,9 +12,13 @@ import type { Change, Tables } from "../kernel.ts";
 import { elementsText } from "../nft.ts";
 import { execute } from "./programs.ts";
 
+/** The nft set in which the kernel notes each address of the load balancer that has carried a UDP flow. */
 const seenSet = `ip ${balancerTable} ${udpSeen.name}`;
 
-/** `made` resolves when the kernel has the changes. */
+/**
+ * `made` resolves when the kernel has the changes. A flow is *stale* if its conntrack entry still sends it to a task or
+ * a port that is gone.
+ */
 export async function endStaleFlows(changes: readonly Change[], made: Promise<unknown>): Promise<void> {
   // A new uplink comes with a new balancer, which has no flows.
   const isNew = changes.some(({ kind }) => kind === "add uplink");
@@ -51,6 +55,7 @@ async function mayHaveFlows(addresses: readonly string[], made: Promise<unknown>
   const { code, stdout } = await execute(inBalancer(nft(`list set ${seenSet}\n`)), made);
   if (code !== 0) return true;
   const seen = new Set(stdout.match(/\d+\.\d+\.\d+\.\d+/g));
+  // A full set may have missed an address.
   return seen.size >= udpSeen.size || addresses.some((ip) => seen.has(ip));
 }
 

@@ -41,6 +41,7 @@ export class HostKernel implements Kernel {
     const ability = this.#alone(async () => {
       try {
         await runTrials();
+        // Takes a lock, so that only one daemon manages the host's networks.
         this.#isClaimed ||= await claimNetworks();
         if (!this.#isClaimed) return unable("another daemon on this host already manages its overlay networks");
         this.#addresses = "";
@@ -77,6 +78,7 @@ export class HostKernel implements Kernel {
       const tables = tablesOf({ ...listings, vxlan: await withDetails(listings.vxlan) });
       if (!this.#wasRead) await endLeftoverFlows(tables);
       this.#wasRead = true;
+      // Saves the rules that protect host ports between the next boot and the daemon's start.
       if (tables.hostPorts?.isIntact) this.#bootRules?.save(tables.hostPorts);
       const tunnel = await this.#wireguard.read(listings);
       const groups = [
@@ -130,13 +132,17 @@ async function outputs<K extends string>(commands: Readonly<Record<K, Batch>>): 
   return Object.fromEntries(await Promise.all(lists)) as Record<K, string>;
 }
 
-/** Adds the settings of ports that have no alias, as far as `ip` can print them. */
+/**
+ * Skep notes a VXLAN device's settings in its interface alias. This adds those of devices without one, as far as `ip`
+ * can print them.
+ */
 async function withDetails(aliases: string): Promise<string> {
   return lacksAlias(aliases) ? `${(await execute(listDetails)).stdout}\n${aliases}` : aliases;
 }
 
 async function wrongSysctls(groups: readonly SysctlGroup[]): Promise<readonly SysctlGroup[]> {
   const wrong = await Promise.all(groups.map((group) => output(checkSysctls(group))));
+  // The check prints a line for each parameter that has a wrong value.
   return groups.filter((_, at) => wrong[at]?.includes("/proc/sys/"));
 }
 

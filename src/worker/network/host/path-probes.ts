@@ -23,6 +23,7 @@ const socketsStep = 8;
 /** The sockets are closed when no round has run for this long, as after the node left its swarm. */
 const unusedMs = 30_000;
 
+/** The script of that process. It sends its parent one socket at a time, and waits for a message before the next. */
 const opener = `
 const open = (left) => {
   if (left === 0) return process.exit();
@@ -82,6 +83,8 @@ export class PathProbeSockets {
 
 function probe(socket: Socket, target: PathProbeTarget, onRoundTrip: OnRoundTrip | undefined): Promise<Answered> {
   const { ip, mtu, vni, via } = target;
+  // Two packets of the full MTU, and then two of one byte. The first refusal gives the result: `all` sizes pass, only
+  // `small` ones do, or `none`.
   const tries = ["all", "all", "small", "small"] as const;
   return new Promise((resolve) => {
     let sent = 0;
@@ -108,6 +111,7 @@ function probe(socket: Socket, target: PathProbeTarget, onRoundTrip: OnRoundTrip
       if (sent === tries.length) return end("none");
       sentAtMs = performance.now();
       const isLarge = tries[sent++] === "all";
+      // `via` sends a hand-made VXLAN packet from the host, to test a size above the MTU of the peer's route.
       if (isLarge && via) {
         const { address, port } = socket.address();
         sendFromHost(probeFrame(vni, mtu, { ip: address, port }, { ip, port: discardPort }), via);

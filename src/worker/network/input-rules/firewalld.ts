@@ -103,7 +103,7 @@ function ruleOf(chain: string, statements: readonly Json[], table: Table, strang
   return rule;
 }
 
-/** The copy counts for itself. A stranger's first packet is within every limit. */
+/** Skep's copy of the rules keeps its own count for a rate limit. A stranger's first packet is within every limit. */
 function withLimit(rule: InputRule, { rate, per, burst, ...rest }: Json): InputRule {
   const text = `limit rate ${String(rate)}/${String(per)}${burst ? ` burst ${Number(burst)} packets` : ""}`;
   const isPlain = Object.keys(rest).length === 0 && /^limit rate \d+\/[a-z]+( burst \d+ packets)?$/.test(text);
@@ -123,16 +123,20 @@ function withMatch(
   const { payload, meta, ct } = fieldsOf(left);
   const { protocol: header = meta ? "meta" : "ct", field, key = field } = fieldsOf(payload ?? meta ?? ct);
   const values = listOf(table.sets.get(right) ?? fieldsOf(right)["set"] ?? right).map(valueText);
+  // For a condition that is the same for all first packets: the rule stays as it is, or never applies.
   const constant = (holds: boolean): InputRule | undefined => (holds === isNegated ? undefined : rule);
+  // Adds a condition that the kernel has to check. `holds`: whether a stranger meets it, before any negation.
   const match = (base: InputRule, text: string, all: readonly string[], holds = false): InputRule => ({
     ...base,
     matches: [...base.matches, `${text} ${isNegated ? "!= " : ""}${all.length > 1 ? `{ ${all.join(", ")} }` : all[0]}`],
     holdsForStranger: base.holdsForStranger && holds !== isNegated,
   });
+  // Narrows the rule's protocols.
   const only = (isKept: (protocol: string) => boolean): InputRule | undefined => {
     const left = rule.protocols.filter(isKept);
     return left.length > 0 ? { ...rule, protocols: left } : undefined;
   };
+  // What the match tests, such as `ip saddr`, `tcp dport` or `ct state`.
   const name = `${String(header)} ${String(key)}`;
   const [, ip] = /^(ip6?) [sd]addr$/.exec(name) ?? [];
   const isOtherProtocol = /^(icmp|icmpv6|igmp|dccp) /.test(name);

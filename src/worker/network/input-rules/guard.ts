@@ -48,9 +48,11 @@ export class PortGuard {
   /** Undefined: they were not read yet. */
   #listings: Listings | undefined;
   #active: { readonly rules: InputRules; readonly closedPorts: readonly string[] } | undefined;
+  /** The ports that stay open despite the firewall, because they were open before Skep applied its rules. */
   #kept: readonly KeptPort[] = [];
-  /** Open ports that wait for the first read. */
+  /** Ports that were open before an upgrade or in Docker's swarm. Once the rules are read, each is kept or dropped. */
   #inherited: readonly PublishedPort[] = [];
+  /** The keys of the ports at the last check, which tell the new ports. */
   #known: ReadonlySet<string> = new Set();
   /** `text` is "" if there is no table. Undefined: the kernel's table is unknown. */
   #written: { readonly text: string; readonly listing: string | undefined } | undefined;
@@ -85,6 +87,7 @@ export class PortGuard {
       const present = ports();
       const saved = await firewalls.keptPorts.load();
       this.#known = new Set(present.map(keyOf));
+      // A node without the file comes from a version that followed no firewall, so all its present ports were open.
       [this.#kept, this.#inherited] = saved ? [saved, []] : [[], present];
       await this.#read(signal);
     } finally {
@@ -136,6 +139,7 @@ export class PortGuard {
   async #apply(): Promise<void> {
     const { firewalls, engineBridges, changed } = this.#modules;
     const active = this.#active;
+    // Without a firewall, the ports matter only for reporting an error, or for noting those that come from Docker.
     const isIdle = !active && !this.#errors.read && !this.#modules.isEngineShared();
     const ports = isIdle ? [] : this.#modules.ports();
     this.#updateKept(ports);

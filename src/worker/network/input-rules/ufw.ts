@@ -54,7 +54,9 @@ export function ufwChainsIn(listing: string, family: Family): InputChains {
 
 /** Undefined: the rule never decides about a first packet. */
 function ruleOf(text: string, family: Family, chains: ReadonlySet<string>): InputRule | undefined {
+  // Removes quoted texts and comments, which could look like options.
   const plain = text.replace(/"(\\.|[^"\\])*"/g, "text").replace(/--comment \S+/, "");
+  // Splits `-A CHAIN CONDITIONS -j TARGET`, or the same with `-g`.
   const [, conditions = "", jump, name = ""] = /^-A \S+ (.*?)(?<!\S)-([jg]) (\S+)/.exec(plain) ?? [];
   if (passiveTargets.includes(name) && !text.endsWith(unknownRule)) return undefined;
   const target = verdicts[name] ?? (chains.has(name) ? { chain: name, isGoto: jump === "g" } : undefined);
@@ -67,6 +69,7 @@ function ruleOf(text: string, family: Family, chains: ReadonlySet<string>): Inpu
     isUnderstood: target !== undefined,
     target: target ?? "drop",
   };
+  // Each option with its negation and its values, such as `! -s 10.0.0.0/8`.
   const options = conditions.replace(limitText, "").matchAll(/(! )?(--?[a-z][\w-]*)((?: [^-! ]\S*)*)/g);
   for (const [, not, flag = "", value = ""] of options) {
     const next = withOption(rule, flag, value.trim(), not !== undefined, address);
@@ -87,7 +90,9 @@ function withOption(
   ip: string,
 ): InputRule | undefined {
   const unknown = { ...rule, isUnderstood: false };
+  // For a condition that is the same for all first packets: the rule stays as it is, or never applies.
   const constant = (holds: boolean): InputRule | undefined => (holds === isNegated ? undefined : rule);
+  // Adds a condition that the kernel has to check. A *stranger*, a client that no rule names, meets only a negated one.
   const match = (form: RegExp, left: string, right = value): InputRule =>
     form.test(value)
       ? {

@@ -10,7 +10,7 @@ export interface Port {
 }
 
 export interface Verdict {
-  /** Whether a stranger gets in. */
+  /** Whether a *stranger* gets in: a client that no rule names, on an interface that no rule names. */
   readonly isOpen: boolean;
   /** The rules that a client of the port may reach, and that are not understood. They count as absent. */
   readonly skipped: readonly string[];
@@ -30,6 +30,7 @@ export function verdictOn(chains: InputChains, port: Port): Verdict {
       }
       const { target, holdsForStranger } = rule;
       const end = typeof target === "string" ? target : walk(target.chain);
+      // A chain that returns continues here after a jump, but not after a goto.
       const goesOn = end === "return" && typeof target !== "string" && !target.isGoto;
       if (holdsForStranger && !goesOn) return end;
     }
@@ -49,6 +50,7 @@ export function rulesFor({ owner, ipv4, ipv6 }: InputRules, port: Port): readonl
 /** The ports that the firewall closes to strangers without a rule that names them, such as `23-79/tcp`. */
 export function portsWithoutRule(rules: InputRules): readonly string[] {
   const ranges = [...rules.ipv4.values(), ...rules.ipv6.values()].flat().flatMap(({ ports }) => ports?.ranges ?? []);
+  // The verdict can change only where a rule's range begins or ends, so one port stands for all up to the next edge.
   const edges = [...new Set([1, ...ranges.flatMap(([first, last]) => [first, last + 1])])]
     .filter((edge) => edge >= 1 && edge <= lastPort)
     .sort((a, b) => a - b);
