@@ -32,10 +32,14 @@ export interface AttemptModules extends LoopModules {
 export interface Outcome {
   /** Empty: only nodes that are down are left, if the row still exists. */
   readonly errors: readonly string[];
-  /** Tasks may take minutes to stop, and nothing is wrong. */
+  /** The attempt only waits for tasks to stop, or for a move to end. That may take minutes, and nothing is wrong. */
   readonly isForTasks?: boolean;
 }
 
+/**
+ * An *erasure* deletes all that the swarm has of a stack. Its row lists the stack's `parts`, and the nodes still to
+ * ask.
+ */
 export class Attempt {
   readonly #stack: string;
   readonly #modules: AttemptModules;
@@ -90,7 +94,7 @@ export class Attempt {
     const { parts, nodeIds = [], meta } = this.#row ?? {};
     const up = [...store.table("node").all()].filter((node) => !isDown(node));
     if (parts === undefined || !up.some(({ id }) => nodeIds.includes(id))) return;
-    // A manager that returns may have passed its copy of the usage on to the others.
+    // All managers are asked again, because one that returns may have passed the stack's resource usage on to them.
     const asked = up.filter((node) => nodeIds.includes(node.id) || isOrBecomesManager(node));
     const ask = askerOf(this.#stack, parts, String(millis(meta?.createdAt)), this.#modules);
     const failed = await Promise.all(
@@ -127,6 +131,9 @@ export class Attempt {
     }
   }
 
+  /**
+   * Revokes access to the stack, and ends the erasure by deleting its row once no error, node or other loop is left.
+   */
   #finish(tx: Transaction): void {
     const stack = this.#stack;
     const row = tx.table("erasure").get(stack);
@@ -171,7 +178,8 @@ export class Attempt {
     } catch (error) {
       if (!(error instanceof SwarmError) || isLeadershipLost(error) || this.#signal.aborted) throw error;
       if (lostLeadership(error)) throw error.cause;
-      // The removal of a service takes its runs along.
+      // An object may be gone already, since removing a service also removes its one-off runs. Only the backups, which
+      // pass a prefix, treat NotFound as an error.
       if (prefix || error.kind !== "NotFound") this.#errors.push(prefix + messageOf(error));
       return false;
     }

@@ -23,13 +23,15 @@ const errorsMax = 20;
 const errorLengthMax = 400;
 
 interface Progress {
-  /** Monotonic. */
+  /** The monotonic time of the next attempt. */
   nextMs: number;
+  /** Since when attempts have been incomplete for the same kind of cause: tasks that have yet to stop, or errors. */
   failure?: { readonly isForTasks: boolean | undefined; readonly sinceMs: number };
   /** The attempts since the erasure began to wait. */
   waits: number;
 }
 
+/** An *erasure* deletes all that the swarm has of a stack: its services, data, images, backups and history. */
 export class Eraser extends LeaderLoop<AttemptModules & { readonly hooks: RequestHooks }> {
   readonly tables = ["erasure", "node"] as const;
   readonly #writes = new Writes(this.modules);
@@ -91,6 +93,8 @@ export class Eraser extends LeaderLoop<AttemptModules & { readonly hooks: Reques
     if (!store.table("erasure").get(stack)) return log.info("stack erased", { stack });
     const nowMs = clock.monotonic();
     const sinceMs = progress.failure && progress.failure.isForTasks === isForTasks ? progress.failure.sinceMs : nowMs;
+    // At first, an error is retried every second and not shown. Once it has lasted, or if only nodes that are down
+    // remain, the erasure is *waiting*: the row shows its errors, and the attempts back off.
     const isWaiting = all.length === 0 || nowMs - sinceMs >= (isForTasks ? tasksWaitMs : errorWaitMs);
     progress.failure = { isForTasks, sinceMs };
     progress.nextMs = nowMs + (isWaiting ? exponentialMs(backoff, ++progress.waits) : retryMs);
@@ -111,6 +115,7 @@ export class Eraser extends LeaderLoop<AttemptModules & { readonly hooks: Reques
     const { store, stackBackups } = this.modules;
     requireWritable(store, "erasure", "erasing a stack");
     const stored = partsOf(store, stack, store.table("erasure").get(stack)?.parts);
+    // The empty key makes each node list its data without erasing anything.
     const ask = askerOf(stack, stored, "", this.modules);
     const listing = [...store.table("node").all()].map(async (node) => {
       const answer = await ask(node, { withinMs: listMs, signal });

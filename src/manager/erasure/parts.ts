@@ -27,7 +27,7 @@ export function partsOf(view: View, stack: string, known: Partial<StackParts> = 
   const backups = [...view.table("backup").all()].filter(
     (row) => row.stack === stack || row.id === checkoutIdOf(stack),
   );
-  // A service that 0.10 removed has no tombstone.
+  // A tombstone keeps the name of a removed service. One that Skep 0.10 removed has none, so the journal names it.
   const events = [...view.table("journalEvent").all()].filter(
     (row) => row.stack === stack && row.objectType === "service",
   );
@@ -37,6 +37,7 @@ export function partsOf(view: View, stack: string, known: Partial<StackParts> = 
     ...releasesOf(view, stack).flatMap((row) => row.services.map(({ serviceId, name }) => ({ id: serviceId, name }))),
     ...events.map(({ objectId, objectName }) => ({ id: objectId, name: objectName })),
   ];
+  // A name that a service of another stack has taken since must not be erased.
   const namesakes = new Set(
     [...view.table("service").all()].flatMap((row) => (stackOf(specOf(view, row)) === stack ? [] : row.name)),
   );
@@ -142,7 +143,7 @@ export function sparedImagesOf(view: View, stack: string): readonly string[] {
   ];
 }
 
-/** With those that only a rollback needs. */
+/** The specs outside the stack, including the earlier revisions that only a rollback needs. */
 function specsOutside(view: View, stack: string): readonly ServiceSpec[] {
   return [...view.table("revision").all()].flatMap(({ spec }) => (spec && stackOf(spec) !== stack ? spec : []));
 }

@@ -34,6 +34,7 @@ export function objectsOf(view: View, stack: string): readonly StackObject[] {
   const others = [...view.table("service").all()].filter((row) => stackOf(specOf(view, row)) !== stack);
   const projects = [...view.table("project").all()];
   const describe = (kind: StackObject["kind"], id: string, name: string, users: readonly { name: string }[]) => {
+    // An object stays if a service of another stack uses it, or if any project's file declares it as external.
     const user = users.find((each) => others.some((other) => other === each));
     const declaring = projects.find(({ declared }) => declared?.externalObjects.includes(`${kind} ${name}`))?.id;
     const ofProject = declaring && (declaring === stack ? "it is external" : `stack ${declaring} uses it`);
@@ -80,6 +81,7 @@ export function historyRowsOf(view: View, stack: string, parts: StackParts): rea
     ...keysOf(
       view,
       "journalMark",
+      // Marks are the journal's own bookkeeping. Those named `ran/ID` belong to the service with that ID.
       ({ id, began }) => isOwn(began) || (id.startsWith("ran/") && objectIds.has(id.slice(4))),
     ),
     ...keysOf(view, "tombstone", (row) => row.stack === stack),
@@ -93,7 +95,10 @@ export function historyRowsOf(view: View, stack: string, parts: StackParts): rea
   ];
 }
 
-/** Whether a reaper has yet to delete a row. The journal deletes the mark of a deleted row after its last entry about it. */
+/**
+ * Whether another loop has yet to delete a row of the stack: a revision, a removed secret or config, or the journal's
+ * mark for a release or a backup, which the journal deletes after its last entry about that object.
+ */
 export function awaitsOtherLoops(view: View, stack: string, { backups }: StackParts): boolean {
   const isHidden = ({ spec, removedAt }: Payload) => removedAt !== undefined && stackOf(spec) === stack;
   return (
@@ -104,7 +109,7 @@ export function awaitsOtherLoops(view: View, stack: string, { backups }: StackPa
   );
 }
 
-/** Those of the stack's sites, unless another stack's site has the same one. */
+/** The certificates of the stack's sites, except those that another stack's site also needs. */
 export function certificatesOf(view: View, stack: string, { sites }: StackParts) {
   const others = sitesOf(view).filter(({ claims, shadowed }) =>
     [...claims, ...shadowed].some((each) => each.stack !== stack),

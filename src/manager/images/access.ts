@@ -56,7 +56,10 @@ function standsByWith(view: View, nodeId: string, imageId: string): boolean {
   );
 }
 
-/** The last deploy may have sent newer files to a task's directory through another service. */
+/**
+ * Project files are stored as images too. A task may need a newer version than its spec names, because the last deploy
+ * may have sent newer files to its directory through another service.
+ */
 function claimsFiles(view: View, nodeId: string, imageId: string): boolean {
   return [...view.table("task").by("node", nodeId)].some((task) =>
     claimedFilesOf(view, taskSpecOf(view, task)).some(({ version }) => version === imageId),
@@ -71,7 +74,10 @@ function syncsOtherVersion(view: View, nodeId: string, imageId: string): boolean
   );
 }
 
-/** A restore loads a dump with a container of the service, on a node that may have none of its tasks yet. */
+/**
+ * Allows the project files of a service that can load a database dump. A restore runs a container of that service for
+ * the load, on a node that may have none of its tasks yet.
+ */
 function mayLoadDumpWith(view: View, nodeId: string, imageId: string): boolean {
   const node = view.table("node").get(nodeId);
   return [...view.table("service").all()].some((service) => {

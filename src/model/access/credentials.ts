@@ -47,6 +47,7 @@ export const suspendedCredentialText =
   "this credential was suspended when the swarm was restored: an admin can resume it with 'skep access update --resume NAME'";
 
 const credentialName = /^[a-zA-Z0-9][\w.@-]{0,62}$/;
+/** A stack's name, or a pattern for previews such as `shop-pr-*`. */
 const stackName = /^[a-zA-Z0-9](?:[\w.-]{0,62}|[\w-]{0,60}-\*)$/;
 const hostName = /^(?=.{1,253}$)\w([\w-]{0,61}\w)?(\.\w([\w-]{0,61}\w)?)*$/;
 
@@ -64,7 +65,10 @@ export function validateValidity(validMs: number): void {
     throw invalid(`a credential's expiry must be between 1s and ${credentialValidMaxMs / dayMs}d`);
 }
 
-/** The creators of a credential that `user` makes. The list outlives the credentials in it, so none hides another. */
+/**
+ * The chain of creators of a credential that `user` makes: those of the user's own credential, and then the user. It is
+ * copied into each credential, so revoking one in the middle hides none of the others.
+ */
 export function creatorsOf(user: string, usersCreators: readonly string[] = []): readonly string[] {
   return [...usersCreators.filter((each) => each !== user).slice(0, creatorsMax - 1), user];
 }
@@ -125,6 +129,7 @@ export function hasLostRights(before: Rights, after: Rights): boolean {
 function validateRights({ role, stacks, grants }: Rights): void {
   if (role === AccessRole.ADMIN && stacks.length + grants.length > 0)
     throw invalid("an admin has all rights, so it can have neither stacks nor grants");
+  // `logs` is the only grant of a viewer, and only a viewer can have it.
   const misplaced = grants.find((grant) => (grant === "logs") !== (role === AccessRole.VIEWER));
   if (misplaced === "logs") throw invalid("only a viewer needs the grant logs: a deployer reads its stacks' logs");
   if (misplaced !== undefined)

@@ -70,6 +70,7 @@ export function chooseSnapshot(
     const first = snapshots.reduce((min, { timeMs }) => Math.min(min, timeMs), Number.POSITIVE_INFINITY);
     throw refusal("NotFound", `the oldest snapshot of ${subject} is from ${snapshotTime(first)}`);
   }
+  // A snapshot is unconfirmed if the data was replaced or lost before it, and no user has accepted the new data.
   const confirmed = early.filter(({ isUnconfirmed }) => !isUnconfirmed);
   const latest = confirmed.at(-1);
   if (latest === undefined)
@@ -90,8 +91,9 @@ export function chooseSnapshot(
 }
 
 /**
- * The snapshots from which a restore of one volume takes the latest, so that a backup of another service does not change
- * its result. An incidental snapshot counts only if its generation has no other.
+ * The snapshots from which a restore of one volume takes the latest. An *incidental* snapshot was made only because a
+ * user backed up another service of the group, which must not change this result. It counts only if its *generation*,
+ * the series of snapshots of the same data, has no other.
  */
 export function withoutIncidental<
   T extends Pick<BackupSnapshot, "generation" | "isIncidental"> & { readonly isUnconfirmed?: boolean },
@@ -105,7 +107,10 @@ export function withoutIncidental<
 /** @limit Backups: later generations of the state from which a restore takes the revocations */
 const laterGenerationsMax = 10;
 
-/** The states that show what was revoked after the chosen one: the last of its generation, and of each later one. */
+/**
+ * The later backups of the swarm's state from which a restore learns which credentials were revoked after the chosen
+ * one: the last of its generation, and of each later one.
+ */
 export function statesWithRevocations(
   states: readonly BackupSnapshot[],
   chosen: BackupSnapshot,

@@ -18,6 +18,10 @@ export interface AccessLine {
   readonly agent: string;
 }
 
+/**
+ * The fields are: service ID, one that is skipped, time, duration, host, client address, status and bytes, and then
+ * method, path and user agent in base64. HAProxy writes -1 for a duration or a status that it does not have.
+ */
 const pattern = /^(\S+) \S+ (\d{13}) (-1|\d{1,15}) ([\w.-]+) ([\da-f.:-]+) (-1|\d{1,3}) (\d{1,15}) (\S+) (\S+) (\S+)$/;
 
 /** Parses a line. All texts of the result are printable ASCII. Undefined: the line is damaged. */

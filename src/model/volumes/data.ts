@@ -115,6 +115,7 @@ export function localDataOf(
     const isWritten = !mount.readOnly || (found.get(id)?.isWritten ?? false);
     // A home that a `service run` made would pull all replicas of its service onto one copy.
     const hasOneCopy = !spec.task?.isOneOff && (isOwn || (isTogether && isDataSource(id)));
+    // A bind mount whose source must already exist may be the host's own directory, so it gets no home here.
     const isOnlyCopy = (hasOneCopy && isCreatedOnNode && !mount.readOnly) || (found.get(id)?.isOnlyCopy ?? false);
     const ownDirectory = isCreatedOnNode && isBindDirectory(id) && isDataSource(id) ? id : undefined;
     const directory = ownDirectory ?? boundDirectoryOf(mount.volume?.driver?.options ?? {}) ?? found.get(id)?.directory;

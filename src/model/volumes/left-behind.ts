@@ -110,6 +110,7 @@ export function validateLeftData(
     const goesOn =
       change.orphans?.names.includes(data.service) === false &&
       change.staying.some((spec) => nameOf(spec) === data.service);
+    // `other` swaps, and those into a subdirectory, are then unrelated to that service.
     const isRelevant = ({ kind, to }: Swap) => !goesOn || (kind !== "other" && !isWithin(to, data.id));
     const swaps = successors
       .flatMap((successor) =>
@@ -157,6 +158,7 @@ function successorsIn({ before, after }: DataChange): (data: HeldData) => readon
   const byName = Map.groupBy(after, nameOf);
   return ({ service, writer }) => {
     const [same] = byName.get(service) ?? [];
+    // Data without a writer is a removed service's. It does not concern a service of that name that already runs.
     return same === undefined ? added : writer || !earlier.has(service) ? [same] : [];
   };
 }
@@ -242,6 +244,8 @@ function pathRelation(ends: ReadonlyMap<string, string>, stack: string, from: st
   // The earlier path of ./db/data also ends with /data.
   const [longest] = [...ends.values()].filter((each) => from.endsWith(each)).sort((a, b) => b.length - a.length);
   if (end !== undefined && end === longest) return "checkout";
+  // Guess the earlier path. In the stack `shop`, `./data-shop` may have been `./data` or `./data/shop`. Any path may
+  // have been its own parent.
   const stem = to.endsWith(`-${stack}`) ? (end ?? to).slice(0, -stack.length - 1) : undefined;
   const earlier = [stem, stem && `${stem}/${stack}`, end?.replace(/\/[^/]*$/, "")];
   const isBelow = longest === undefined && earlier.some((each) => each && from.endsWith(each));
@@ -303,7 +307,7 @@ function validate(
   };
 }
 
-/** The swaps that nobody means. `isKnown`: the old data exists for certain. */
+/** Refuses the swaps that are almost surely mistakes. `next`: what the new path has. `isKnown`: the old data exists. */
 function refusalOf(
   { id: from, writer }: HeldData,
   { kind, successor, to }: Swap,

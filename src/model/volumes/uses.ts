@@ -38,6 +38,7 @@ function findUses(spec: ServiceSpec, serviceId: string, slot: number): readonly 
   return allMountsOf(spec)
     .filter(isNamed)
     .flatMap((mount): DataUse | readonly [] => {
+      // A template is expanded with other slots, nodes and tasks, to see which of them the name depends on.
       const nameIn = (number: number, node = "NODE", task = "TASK") =>
         sourceOfSlot(spec, mount.source, { serviceId, slot: number, node, task });
       const id = nameIn(slot);

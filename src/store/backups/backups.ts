@@ -26,7 +26,8 @@ export function raiseGeneration(tx: Transaction, volume: string, nodeId: string,
   if (tx.cluster?.backups === undefined && tx.table("backup").get(volume) === undefined) return;
   const record = backupRecordOf(tx, volume);
   const source = { nodeId, mark: "" };
-  // The last snapshot has the data that the restore has rejected, and must not pass for the volume's backup.
+  // If the last snapshot is unconfirmed, it has the very data that this restore rejects, and must not pass for the
+  // volume's backup. Raising the counter `requested` asks for a new one.
   const requested = record.requested + Number(record.isUnconfirmed);
   const raised = { generation: record.generation + 1, isRestored: true, isUnconfirmed: false, loss: undefined };
   tx.put("backup", { ...record, ...raised, restored: contentsAfter(record, data), source, requested });
@@ -44,7 +45,7 @@ export function recordRestoredSnapshot(
   // A restored state may not know the last snapshots.
   const lastNumber = listed.reduce((most, { number }) => Math.max(most, number), record.number);
   tx.put("backup", { ...record, restoredSnapshot: { id: snapshot.id, lastNumber } });
-  // The choice must outlive the swarm.
+  // The user has chosen an older snapshot. A backup of the swarm's state keeps that choice if the swarm is lost.
   if (latestSnapshot(listed, record.restoredSnapshot)?.id !== snapshot.id) requestStateRun(tx);
 }
 
@@ -73,7 +74,10 @@ function contentsAfter(
   return { generation: generation + 1, bytes, hasManyFiles, isRewritten: false, isDump };
 }
 
-/** Belongs in the transaction that ends a move. `row` still has the former home. */
+/**
+ * Notes that the generation continues on the new home, if it did on the former one. Belongs in the transaction that
+ * ends a move. `row` still has the former home.
+ */
 export function passSourceOn(tx: Transaction, row: Volume, nodeId: string): void {
   const record = tx.table("backup").get(row.id);
   if (record === undefined) return;

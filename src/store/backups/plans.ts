@@ -141,6 +141,7 @@ function volumePlan(view: View, id: string, row: Volume | undefined, writers: re
   const slot = Math.max(1, row?.slot ?? 0);
   const savedAs = (each: Service) => firstReplicaVolume(specOf(view, each), each.id, id, slot);
   const skips = (each: Service): boolean => (savedAs(each) ?? id) !== id;
+  // The labels decide, and the service that owns the row wins a tie.
   const rankOf = (each: Service): number =>
     2 * labelRank(specOf(view, each), skips(each)) + Number(each.name === row?.service);
   const [service] = writers.toSorted((a, b) => rankOf(b) - rankOf(a));
@@ -148,6 +149,8 @@ function volumePlan(view: View, id: string, row: Volume | undefined, writers: re
   // A job may outlast its service, and must not undo that service's labels.
   const lasting = spec && (!isJob(spec) || isLabelled(spec)) ? lastingLabelsOf(spec) : record.labels;
   const labels = service && skips(service) ? { ...lasting, [backupSchedule.name]: "off" } : lasting;
+  // Of the reasons against a backup, driver options come first. Next is an id that names a project's files, which get
+  // here only when nothing mounts them. Then comes a lost directory that no service writes.
   const isGivenUp = service === undefined && row !== undefined && isBindDirectory(id) && isCopyLost(row);
   const ofRow = isGivenUp ? goneDirectory : blockerOf(view, row);
   const ofData = isCheckoutId(id) ? unmounted : ofRow;
@@ -174,7 +177,10 @@ function firstReplicaVolume(spec: ServiceSpec, serviceId: string, id: string, sl
   return dataUsesOf(spec, serviceId, 1).find(({ mount }) => mount === use?.mount)?.id;
 }
 
-/** Of the services that write a volume, the highest decides. So one service's `off` never ends another's backups. */
+/**
+ * Of the services that write a volume, the highest decides: a dump (4), other labels (3), no labels (2), `off` (1), and
+ * a job without labels (0). So one service's `off` never ends another's backups.
+ */
 function labelRank(spec: ServiceSpec, skipsVolume: boolean): number {
   if (!isLabelled(spec)) return isJob(spec) ? 0 : 2;
   if (skipsVolume || backupSchedule.of(spec) === "off") return 1;

@@ -30,6 +30,7 @@ export interface StoredPoint extends RestorePoint {
   readonly release: Release;
 }
 
+/** `at` is set once the copy exists. A point is saved as a backup (`snapshot`), or as a set-aside copy (`aside`). */
 export function pointStateOf({ at, snapshot, aside, error }: RestorePoint): PointState {
   if (error !== undefined) return "failed";
   if ((snapshot ?? aside) !== undefined) return "saved";

@@ -40,6 +40,7 @@ export function anonymousVolumesOf(
   const tasks = [...view.table("task").by("service", service.id)];
   const nested: NestedVolume[] = [];
   const others: string[] = [];
+  // A single running task passes its files on to a volume that a user names at that path later.
   const isFollowed = hasOneTask(spec) && tasks.some((task) => isWanted(task) && unnamedVolumesOf(task).length > 0);
   const seen = imagePathsOf(view, service, spec, tasks);
   const kept = keptMountsOf(withKeptVolumes(view, spec));
@@ -106,7 +107,10 @@ function withFewRemoved(view: View, paths: Volume["anonymous"]): Volume["anonymo
   return paths.filter((each) => !dropped.has(each));
 }
 
-/** The tasks that run know best. Without one, the ended tasks of the same image and the rows tell. */
+/**
+ * The paths at which the image declares a VOLUME. Running tasks report them. Without one, they come from the ended
+ * tasks of the same image, and from what the rows remember.
+ */
 function imagePathsOf(view: View, service: Service, spec: ServiceSpec, tasks: readonly Task[]): readonly string[] {
   const pathsOf = (task: Task): readonly string[] =>
     reportedPaths(task).filter((path) => !mountAt(ownMounts(taskSpecOf(view, task)), path));

@@ -29,11 +29,14 @@ export function borrowedMountsOf(view: View, task: Task): readonly Mount[] {
   const owner = specOf(view, service);
   const mounts = allMountsOf(spec);
   const isRunning = isOnNode(ownerTask);
+  // A run gets the volume of a running service only with `skep.data.writers=many`. A `pre_start` step always does.
   const mayWrite = !spec.task?.isOneOff || dataWriters.of(spec) === "many" || !isRunning;
   return unnamedVolumesOf(ownerTask).flatMap(({ path, name }) => {
     const mount = mountAt(mounts, path);
     const pending = keptVolumesOf(view, owner).find(({ keptAt }) => keptAt.from.includes(name));
+    // The files are still in the task's volume, and not yet in the retained one, so the job mounts the task's instead.
     if (pending) return isRunning && mount?.source === pending.id ? { ...mount, source: name } : [];
+    // Otherwise the job shares only a volume that has Skep's name for the path, and no row because it is unwritten.
     const empty = asNamedMount(ownMountOf(view, owner, path));
     if (name !== empty.source || !mayWrite || !isUnnamedAt(mounts, path) || view.table("volume").get(name)) return [];
     // Files copied from the job's image would count as the service's first write.

@@ -32,6 +32,7 @@ export function consentsAfter(
 ): readonly ReplaceConsent[] {
   const changed = mountsOf(after).filter((mount) => mount.files && !mountsOf(before).some((old) => isSame(old, mount)));
   if (changed.length === 0) return consents;
+  // A consent ends when its path gets other project files, or is rolled back.
   const isOvertaken = ({ source, files }: ReplaceConsent) =>
     changed.some((mount) => mount.source === source && (isRollback || mount.files !== files));
   const opened = changed.flatMap((mount) => {

@@ -87,6 +87,7 @@ export function dataUserForSpec(
  */
 export function isBoundToHome(view: View, user: DataUser, data: LocalData, row: Volume): boolean {
   if (isGlobal(user.spec)) return false;
+  // What remains after this test is data that several replicas of the owning service write under one name.
   if (data.isOwn || data.isOnlyCopy || !data.isWritten || isJob(user.spec) || row.service !== user.serviceName)
     return true;
   return user.slot === owningSlot(view, user.serviceId, row);
@@ -104,6 +105,7 @@ export function slotWithHome(view: View, service: Service): number | undefined {
 /** Whether the slot kept a home when its service was scaled up. Its tasks never overlap, as when it was alone. */
 export function isSingleWriterSlot(view: View, service: Service, slot: number): boolean {
   const spec = specOf(view, service);
+  // Slot 0 is a global service's. Any other slot qualifies by a retained anonymous volume, or by writing a home.
   if (slot === 0 || !hasLocalMounts(spec)) return false;
   const writers = dataWriters.of(spec) ?? "one";
   if (

@@ -47,6 +47,7 @@ export function savedHostnamesOf(view: View, id: string, nodeId: string): SavedH
     const hostname = hostnameOfHolder({ task, spec });
     return hostname ? [[keyOf(spec), restoredHostnameOf(view, task, nodeId) ?? hostname] as const] : [];
   });
+  // Without a replica on the data, the hostnames come from the last restore, or from what a replica would get.
   const entries =
     current.length > 0 ? current : Object.entries(row?.restoredHostnames?.byService ?? idleHostnames(view, row));
   const texts = entries
@@ -114,7 +115,10 @@ function writesCopy(view: View, task: Task, id: string, nodeId: string): boolean
   return task.slot === ((row.service === serviceName && row.slot) || 1);
 }
 
-/** If the data had one writer and has one now, the service may have another name. */
+/**
+ * The saved hostname for the task's service, by its key in the Compose file. If the data had one writer and has one
+ * now, that writer's hostname applies even under another key, since the service may have been renamed.
+ */
 function hostnameAmong(view: View, task: Task, id: string, hostnames: Hostnames): string | undefined {
   const key = keyOf(taskSpecOf(view, task));
   if (Object.hasOwn(hostnames, key)) return hostnames[key];

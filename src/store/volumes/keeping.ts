@@ -48,8 +48,12 @@ export function startedTasksOf(view: View, serviceId: string): readonly Task[] {
   return [...view.table("task").by("service", serviceId)].filter(hasStarted);
 }
 
-/** The rows to write when a service gets this spec, or when `task` reports. */
+/**
+ * The rows to write when a service gets this spec, or when `task` reports. A row's `keptAt` says that the service
+ * *retains* the volume at a path of its container, so that the next task mounts it there.
+ */
 function rowsForKeeping(view: View, spec: ServiceSpec, task: Task | undefined): readonly Volume[] {
+  // If the spec allows several tasks at once, only one slot can retain volumes.
   const isOfSlot = !mayRetain(view, spec);
   if (isOfSlot && !(mayRetainInSlot(spec) && mayWrite(view, "volume.keptAt.followsSlot"))) return [];
   const service = ownerNameOf(spec);
@@ -60,12 +64,16 @@ function rowsForKeeping(view: View, spec: ServiceSpec, task: Task | undefined): 
   // A volume that is mounted twice can take over the files of only one path.
   const taken = new Set<string>();
   return [...paths].flatMap((path): readonly Volume[] => {
+    // `ownName` is the name that Skep gives a volume at this path. `row` is the volume retained there so far, `volume`
+    // is what the task has there, and `mount` is what the spec has there.
     const ownName = ownMountOf(view, spec, path).source;
     const row = rows.find(({ keptAt }) => keptAt.path === path);
     const volume = reported.find((each) => each.path === path);
     const mount = mountAt(mounts, path);
+    // The volume exists only for a mount without a source, and not for a VOLUME of the image.
     const isFromMount = !volume?.isDeclared && (row?.keptAt.isFromMount ?? mount !== undefined);
     const hasImageFiles = volume?.hasImageFiles === true && !retainsImageFiles(spec.annotations?.labels);
+    // Makes volume `id` retain the path. Empty if it is moving, retains another path, or is a user's on another node.
     const keptBy = (id: string, home: string, from: readonly string[]): readonly KeptVolume[] => {
       if (taken.has(id)) return [];
       taken.add(id);
@@ -81,6 +89,7 @@ function rowsForKeeping(view: View, spec: ServiceSpec, task: Task | undefined): 
         ? [{ ...next, keptAt: { service, stack: stackOf(spec) ?? "", path, from, isFromMount, ...facts } }]
         : [];
     };
+    // The spec names no volume here, so a written one is retained under Skep's name.
     if (isUnnamedAt(mounts, path)) {
       if (!task || !volume) return [];
       if (hasImageFiles && row?.id === ownName && !row.keptAt.hasImageFiles && row.keptAt.from.includes(volume.name))
@@ -92,6 +101,7 @@ function rowsForKeeping(view: View, spec: ServiceSpec, task: Task | undefined): 
       const next = isKept ? keptBy(ownName, task.nodeId, volume.name === ownName ? [] : [volume.name]) : [];
       return row ? [{ ...row, keptAt: undefined }, ...next] : next;
     }
+    // The spec names a volume here. If that is a plain local one, it takes the files over.
     if (isOfSlot || !mount || !isPlainMount(mount) || mount.source === ownName) return [];
     if (row) {
       const [next] =
@@ -117,7 +127,10 @@ function canPassOn(view: View, spec: ServiceSpec, task: Task, hasImageFiles: boo
   return !isJob(taskSpecOf(view, task)) && ![...view.table("task").by("service", task.serviceId)].some(isSuccessor);
 }
 
-/** The same for a change of the service. Of several tasks, none has the service's files. */
+/**
+ * The rows to write for a change of the service. Files are retained only from a single task: of several, none has the
+ * service's files.
+ */
 export function rowsForChange(view: View, serviceId: string, spec: ServiceSpec): readonly Volume[] {
   const service = view.table("service").get(serviceId);
   const isSingle =
@@ -198,6 +211,9 @@ function retainWritesOfRun(tx: Transaction, task: Task, ownerId: string): void {
   }
 }
 
+/**
+ * Ends the move of files into volume `name`. `left`: the volumes whose files could not be moved, which is a warning.
+ */
 function endTakeover(tx: Transaction, task: Task, name: string, left: readonly string[], at: WallTime): void {
   const row = tx.table("volume").get(name);
   if (!row?.keptAt || !(row.keptAt.from.length > 0 || row.keptAt.releasedAt)) return;

@@ -129,13 +129,16 @@ function storedSpecOf(view: View, { id, revision }: Service): ServiceSpec | unde
   return view.table("revision").get(revisionId(id, revision))?.spec;
 }
 
+/** Whether the spec's tasks get this retained volume. */
 function isMounted(view: View, { id, keptAt }: KeptVolume, spec: ServiceSpec): boolean {
   const own = spec.task?.container?.mounts ?? [];
   const mount = mountAt(own, keptAt.path);
   const labels = spec.annotations?.labels;
   const isOwn = id === ownMountOf(view, spec, keptAt.path).source;
+  // With `skep.data=prefer`, a task gets a new volume if the old one would hide the image's files, or outside a stack.
   const wantsNew = keptAt.hasImageFiles ? !retainsImageFiles(labels) : stackOf(spec) === undefined;
   if (isOwn && wantsNew && acceptsEmptyVolumes(labels)) return false;
+  // A volume that only a mount without a source has asked for is dropped together with that mount.
   if (isUnnamedAt(own, keptAt.path)) return !keptAt.isFromMount || mount !== undefined;
   // A deploy that names the volume moves the files after its steps have run, so a step still needs the old volume.
   if (preStartOwnerOf(spec) === undefined || !isOwn) return false;

@@ -8,7 +8,10 @@ import type { View } from "../view.ts";
 import { unnamedVolumesOf } from "./keeping.ts";
 import { keptVolumesOf } from "./kept.ts";
 
-/** Marks the first writes in a reported status that the service's current revision could not know of. */
+/**
+ * Marks the first writes that an old task reports after the change which replaces it: `missedByRevision` gets the
+ * number of that change's revision.
+ */
 export function withLateWrites(view: View, task: Task | undefined, status: TaskStatus): TaskStatus {
   const { container } = status;
   const service = task && container?.unnamed && view.table("service").get(task.serviceId);

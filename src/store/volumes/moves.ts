@@ -48,7 +48,10 @@ export function volumesToMove(
   return own.length > 0 || user.slot === 0 || !isGrouped(view, spec) ? own : groupVolumesToMove(view, spec, user);
 }
 
-/** A member waits for the data of its group. As with its own data, its constraints move that only if it has run before. */
+/**
+ * The volumes of the slot's *group*, the services that must run on one node, that have to move first. As with its own
+ * data, the slot's constraints move them only if it has run before.
+ */
 function groupVolumesToMove(
   view: View,
   spec: ServiceSpec,
@@ -101,6 +104,7 @@ function ownVolumesToMove(
   if (home.spec?.availability === NodeAvailability.DRAIN) return volumes;
   const mayStay = policy !== "follow" || satisfiesAll(home, placementConstraints(spec));
   if (mayStay || volumes.some(({ id }) => isBindDirectory(id))) return [];
+  // Constraints move the volumes only if the slot may move at least one, and no other service owns the rest.
   const decides = (volume: Volume): boolean => decidesPlace(view, user, volume);
   return volumes.some(decides) && volumes.every((volume) => decides(volume) || !hasOwner(view, volume)) ? volumes : [];
 }
@@ -138,6 +142,7 @@ function decidesPlace(view: View, user: DataUser, volume: Volume): boolean {
   return !isJob(user.spec) && [...tasks].some(({ nodeId }) => nodeId === volume.home);
 }
 
+/** Whether the service that the row names still exists, and still mounts the volume. */
 export function hasOwner(view: View, { id, service, slot }: Volume): boolean {
   const [owner] = view.table("service").by("name", nameKey(service));
   return (
@@ -151,7 +156,8 @@ export function switchingVolumeOf(view: View, task: Task): Volume | undefined {
   if (task.slot === 0 || anySwitching === undefined) return undefined;
   const isSwitching = (volume: Volume | undefined): boolean =>
     volume?.home === task.nodeId && volume.move?.phase === MovePhase.SWITCHING;
-  // The group stops for a move. For a restore, only those stop that may have the volume through `volumes_from`.
+  // The whole group stops for a move. A restore is stored as a move to the home itself, and stops only the members that
+  // may have a retained anonymous volume (`keptAt`) through `volumes_from`.
   const borrows = volumesFrom.of(taskSpecOf(view, task)) !== undefined;
   const own = localDataOf(taskSpecOf(view, task), task.serviceId, task.slot).map(({ id }) =>
     view.table("volume").get(id),

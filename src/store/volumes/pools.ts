@@ -44,6 +44,7 @@ export function poolPlansOf(view: View): readonly PoolPlan[] {
   const groupOf = backupGroupsOf(view, rows, writersOf);
   return [...Map.groupBy(rows, ({ id }) => groupOf(id))].flatMap(([group, members]) => {
     const services = members.flatMap(writersOf);
+    // A *pool* is a file system with snapshots on one node. Its family is its stack's name, or `service.NAME`.
     const [family] = services.flatMap((each) => poolOfService(view, each) ?? []).sort();
     const wanted = family && poolAmong(members, family);
     const wantsStandby = services.some((each) => labelledWith(view, each, hasStandbyLabel).length > 0);

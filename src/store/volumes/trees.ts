@@ -105,8 +105,9 @@ export interface TreePart {
 
 /** The data that a mount should show, apart from what the slot names itself. */
 export function treePartsOf(view: View, user: DataUser, own: LocalData): readonly TreePart[] {
-  // The mount of the parent lacks files, and that of a child with its own home does not.
+  // Homes inside the mount always count. A home above it counts only if the mount has no row of its own.
   const homes = homesInTree(view, own.id).filter(({ id }) => isWithin(id, own.id) || !view.table("volume").get(own.id));
+  // Subdirectories without a home count too, if another service's task writes them on its node's own disk.
   const written = treeNeighboursOf(view, user.serviceName, own).filter(
     ({ task, mount: { id } }) =>
       task.localFolders.includes(id) && isWithin(id, own.id) && !view.table("volume").get(id),

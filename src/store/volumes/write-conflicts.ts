@@ -95,6 +95,7 @@ export function directoriesToResolve(view: View, spec: ServiceSpec, before?: Ser
 export function conflictingDirectoriesOf(view: View, spec: ServiceSpec): readonly RivalFolder[] {
   if (![...writtenBy(spec).keys()].some(isBindDirectory)) return [];
   const rivals: RivalFolder[] = [];
+  // Pretend that all directories are one, to find the pairs that would then conflict.
   const realPathOf: RealPathOf = (id) => (isBindDirectory(id) ? "/same" : id);
   for (const conflict of conflictsWith(view, spec, twinsOf(view, spec), realPathOf)) {
     if (rivals.length === conflictingDirectoriesMax) break;
@@ -111,7 +112,7 @@ export function conflictingDirectoriesOf(view: View, spec: ServiceSpec): readonl
 function writeConflictsOf(view: View, spec: ServiceSpec, realPathOf?: RealPathOf): readonly WriteConflict[] {
   const ids = [...writtenBy(spec).keys()];
   const others = writersOf(view, spec, realPathOf ? [...ids, ...ids.map(realPathOf)] : ids);
-  // The nodes have resolved the directories of these too.
+  // A *twin*, the same service in another stack, may reach these files through a symlink that the nodes have resolved.
   const twins = realPathOf ? twinsOf(view, spec) : [];
   return [...conflictsWith(view, spec, distinct([...others, ...twins]), realPathOf)];
 }
@@ -164,7 +165,7 @@ function writersOf(view: View, spec: ServiceSpec, ids: readonly string[]): reado
   return ofOtherStacks(view, spec, ids.flatMap(overlapKeys));
 }
 
-/** The services of other stacks that have directories, and seem to be this service. */
+/** The spec's *twins*: services of other stacks that have directories, and seem to be this same service. */
 function twinsOf(view: View, spec: ServiceSpec): readonly Writer[] {
   return ofOtherStacks(view, spec, twinKeys(spec));
 }
@@ -207,6 +208,7 @@ function conflictsWith(
           .map((mine) => [mine, theirs] as const),
       );
     if (pairs.length === 0 || !mayMeet(view, spec, other)) return [];
+    // A key is the service's name in its Compose file, such as `db` for `shop_db`.
     const hasSameKey = keyOf(other) === keyOf(spec);
     const isSameIf = { sameUse: isSameService(spec, other, true), otherUse: isSameService(spec, other, false) };
     return pairs.flatMap(([mine, theirs]): WriteConflict | readonly [] => {
@@ -217,6 +219,7 @@ function conflictsWith(
       // Services with different keys name one volume only on purpose.
       const isSame =
         (isBindDirectory(id) || hasSameKey) && isSameIf[hasHome && target === theirs.target ? "sameUse" : "otherUse"];
+      // Different programs conflict only on the very same path, or if the outer directory has a home.
       return isSame || mine.real === theirs.real || isHomed(id)
         ? { service: name, id, ids, target, hasHome, isSameService: isSame }
         : [];

@@ -24,6 +24,8 @@ export async function savePaths(
   const packed = new Map<string, PathSurvey>();
   const donePaths: string[] = [];
   const leftPaths: Record<string, string> = {};
+  // `packed` gets an archive each, `donePaths` also has the paths inside those, and `leftPaths` says why a path is left
+  // out. `emptied` has the required paths without files, which cancel the backup.
   const emptied: Record<string, string> = {};
   for (const path of names) {
     const survey = await files?.survey(path, apart, step.signal).catch(messageOf);
@@ -95,6 +97,9 @@ export async function restorePaths(
   return { donePaths, leftPaths };
 }
 
+/**
+ * Whether the archive of `outer` includes `path`: no symlink leads elsewhere, and no skipped directory is in between.
+ */
 function covers(outer: string, { realPath, skipped }: PathSurvey, path: string, inner: PathSurvey): boolean {
   const rest = path.slice(outer.length);
   return (

@@ -60,6 +60,7 @@ export class InPlaceBackup {
       const id = this.#step.order.parents[volume.name];
       if (await files.increments?.knows(volume.name, id)) this.#lastIds.set(volume.name, id);
     }
+    // Nests one `withCache` for each volume, so that all passes share restic's caches.
     const cached = ([first, ...rest]: readonly LiveVolume[]): Promise<StepResult> =>
       first ? restic.withCache(first.repository, () => cached(rest)) : this.#passes();
     return onParents([...this.#lastIds.keys()], files, () => cached(this.#volumes));
@@ -115,7 +116,10 @@ export class InPlaceBackup {
     return { drafts: value, ...outcome };
   }
 
-  /** Makes a draft of each volume. All calls have ended when this settles. */
+  /**
+   * Makes a *draft* of each volume: a snapshot that is no backup until it is published. All calls have ended when this
+   * settles.
+   */
   async #read(isLive: boolean, signal: AbortSignal): Promise<Drafts> {
     const { files, restic, clock, attachmentOf } = this.#modules;
     const { timeMs: orderedMs = 0, hostname = "" } = this.#step.order.snapshot ?? {};

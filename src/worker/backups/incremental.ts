@@ -14,8 +14,10 @@ interface Upload {
 }
 
 /**
- * restic reads a placeholder's zeros if the repository has lost that file. So the snapshot is a draft until the count of
- * skipped files is right, and neither a crash nor a target that refuses deletions leaves it as a backup.
+ * Saves a staging copy in which each unchanged file is a *placeholder*: a hole with the file's length and mtime, which
+ * restic should skip. It reads the zeros instead if the repository has lost that file. So the snapshot is a *draft*,
+ * which is no backup, until the count of skipped files is right. Neither a crash nor a target that refuses deletions
+ * then leaves a wrong backup.
  */
 export function saveSparseCopy(sparse: SparseCopy, upload: Upload, step: Step): Promise<UploadedSnapshot> {
   const { restic, repository, path, facts, attachment } = upload;

@@ -50,7 +50,9 @@ export interface BackupStepsModules extends Omit<InPlaceModules, "restic" | "att
   readonly loader?: DumpLoader | undefined;
 }
 
-/** Runs `work` with a volume's directory in a restore point, and throws if the point gave way meanwhile. */
+/**
+ * Runs `work` with a volume's directory in a restore point. Throws if the point was deleted meanwhile to free space.
+ */
 export type WithPoint = <T>(work: (path: string) => Promise<T>) => Promise<T>;
 
 export class BackupSteps {
@@ -82,13 +84,14 @@ export class BackupSteps {
     ]);
     const facts = { ...factsOf(order, "files", archive), tree: { ...tree, diskBytes: (sparse ?? tree).diskBytes } };
     const { attachment } = archive;
+    // A sparse copy has only the changed files. restic takes the others from the previous snapshot.
     const saved = sparse?.unchangedFiles
       ? await onParents([order.volume], files, () =>
           saveSparseCopy(sparse, { restic, repository, path, facts, attachment }, step),
         )
       : await restic.saveDirectory(repository, path, facts, { ...step, attachment });
     try {
-      // restic does not miss the files that a prune removed before restic listed them.
+      // Check that the copy still exists. If a prune removed files before restic listed them, restic reports no error.
       await files.snapshotPath(staging);
     } catch (error) {
       await restic.forget(repository, [saved.id], signal);
@@ -139,6 +142,7 @@ export class BackupSteps {
     const { order } = step;
     const facts = factsOf(order, "dump", { labels: {}, idMapping: "" });
     await this.#endingLeftOver;
+    // A dump below `leastBytes` suggests lost data. It is not saved, and its size is reported instead.
     let shortBytes: number | undefined;
     const output = sizeChecked(this.#dumpOutput(step), order.dump?.leastBytes ?? 0, (bytes) => {
       shortBytes = bytes;
@@ -221,7 +225,8 @@ export class BackupSteps {
       if (await files.isEmpty({ ...staging, mountpoint: path }))
         throw new SwarmError("FailedPrecondition", `the load left no files in ${load.path}`, { code: "bad-backup" });
     };
-    // Files in the service's other volumes would be lost. A database that needs them fails once those are read-only.
+    // Files that the load writes to the service's other volumes would be lost. So it is repeated with those volumes
+    // read-only, until it writes to none. A database that needs them then fails.
     do {
       readOnly = [...readOnly, ...written];
       await files.fill(staging, write, step);

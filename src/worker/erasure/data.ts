@@ -20,6 +20,9 @@ import type { EraseModules, Findings } from "./findings.ts";
 
 const originalOf = (name: string): string => parseCopyName(name)?.volume ?? name;
 
+/**
+ * Deletes nothing: `found.data` gets a function that erases each volume, and `found.kept` the reasons for what stays.
+ */
 export async function findVolumes(request: EraseRequest, found: Findings, modules: EraseModules, signal: AbortSignal) {
   const { stack, parts, sparedData } = request;
   const all = await modules.engine.describeVolumes(signal);
@@ -50,6 +53,7 @@ export async function findVolumes(request: EraseRequest, found: Findings, module
 export async function findPaths(request: EraseRequest, found: Findings, modules: EraseModules, signal: AbortSignal) {
   const { pools, files, syncedDirectories } = modules;
   const { data = [], serviceNames = [] } = request.parts ?? {};
+  // `made` is the node's record of the directories that Skep has created, since only those may be erased.
   const made = syncedDirectories?.made;
   if (made === undefined) return;
   const withRealPaths = async (paths: readonly string[]) => {
@@ -84,6 +88,8 @@ export async function findPaths(request: EraseRequest, found: Findings, modules:
         await pools?.erase(each);
         for (const name of recorded) await made.erase(name, signal);
       };
+      // A text says why the path must stay, and "" that it can be erased. Undefined means that the path is gone, so
+      // only the records about it, its *traces*, are left to erase.
       if (obstacle) found.kept[each] = obstacle;
       else if (obstacle === "") found.data.set(each, erase);
       else found.traces.push(erase);

@@ -20,6 +20,7 @@ export async function eraseStack(
   const found: Findings = { data: new Map(), images: new Map(), traces: [], kept: {}, foreignVolumes: [] };
   const errors: string[] = [];
   const noteError = (error: unknown): void => void errors.push(messageOf(error));
+  // A request without a key only asks for the list.
   const deletes = request.erasureKey !== "";
   try {
     if (deletes) await requireNoTasks(request.stack, modules, signal);
@@ -94,6 +95,7 @@ function erasedIdsOf({ parts, sparedData }: EraseRequest, found: Findings): read
   return [...[...(parts?.data ?? []), ...(parts?.backups ?? [])].filter(isOwn), ...found.data.keys()];
 }
 
+/** Queues the deletion of the *traces*: what the node has beside data and images, such as logs and resource usage. */
 function findTraces(request: EraseRequest, found: Findings, modules: EraseModules): Promise<void> {
   const { parts, erasureKey } = request;
   const { tasks, state, pools, projectFiles, failedLogs, retainedLogs, volumeFiles, usageCopy } = modules;

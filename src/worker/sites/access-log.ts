@@ -59,13 +59,17 @@ export class AccessLog {
   newestMs = 0;
   readonly #shares = new Map<string, Share>();
   #bytes = 0;
+  /** The position of the newest line. Positions only grow, and a reader asks for the lines after its last one. */
   #position = 0;
+  /** The position at which HAProxy last reported dropped lines, and the time of the first request after that. */
   #lostAt = 0;
   #lostMs = 0;
 
   /** Adds the lines of requests that ended after `afterMs`. */
   add(lines: readonly string[], afterMs = 0): void {
     for (const line of lines) {
+      // A line starts with the service's id, the site, the request's time and its duration. HAProxy writes a line that
+      // ends in "dropped" when its ring has overflowed.
       const [, serviceId, began, took] = /^(\w[\w-]*) \S+ (\d{13}) (-?\d+) /.exec(line) ?? [];
       if (serviceId === undefined && line.endsWith(" dropped")) this.#lostAt = this.#position += 1;
       const endMs = Number(began) + Number(took);
@@ -105,7 +109,7 @@ export class AccessLog {
         .filter((line) => (!filter && site === "") || matches(withoutPosition(line)))
         .slice(-linesMax - 1);
     const { lines, isCut } = newestWithin(inOrder(shares.flatMap(newOf)), request);
-    // The first answer to a filter has gaps for that.
+    // The first response to a filter reports lost lines as gaps instead.
     const hasLost =
       !(filter && after === 0) && [this.#lostAt, ...shares.map(({ droppedAt }) => droppedAt)].some((at) => at > after);
     return { number, lines, position: Math.max(after, this.#position), isCut: isCut || hasLost, gaps: [] };

@@ -75,7 +75,7 @@ class UnnamedVolumes implements TaskStep {
   readonly #modules: Modules;
   /** Two checks of the image would give their containers one name. */
   readonly #checks = new Semaphore(() => 1);
-  /** The released volumes that still hide the image's files. */
+  /** The *released* volumes, whose service `compose down` or `rm` removed, that still hide the image's files. */
   readonly #unrenewed = new Set<string>();
   /** The written paths at which this process has looked for the image's files. */
   readonly #examined = new Set<string>();
@@ -113,13 +113,17 @@ class UnnamedVolumes implements TaskStep {
     const isReplaced = ({ Target }: EngineMount): boolean => [...kept, ...paths].includes(cleanPath(Target));
     const named = containerMounts(paths.map((path) => this.#ownMountAt(path))).Mounts;
     const Mounts = [...(config.HostConfig.Mounts ?? []).filter((each) => !isReplaced(each)), ...named];
+    // A path with the image's files keeps an anonymous volume. The label makes its set-aside copy stay until the
+    // service's next task has taken the files over.
     const isAwaited = passesOn(assignment) && filled.length > 0;
     if (Mounts.length + kept.length === 0 && !isAwaited) return config;
     const Labels = { ...config.Labels, ...(isAwaited && { [anonymousCopyLabels.isAwaited]: "true" }) };
     return this.withRoomForTakeovers({ ...config, Labels, HostConfig: { ...config.HostConfig, Mounts } });
   }
 
-  /** The image's files would be in the way of the files that come. */
+  /**
+   * Keeps the engine from copying the image's files into a volume that is about to take over another volume's files.
+   */
   async withRoomForTakeovers(config: CreateContainer): Promise<CreateContainer> {
     const { assignment, calls } = this.#task;
     const Mounts: EngineMount[] = [];
@@ -175,7 +179,10 @@ class UnnamedVolumes implements TaskStep {
     );
   }
 
-  /** The engine fills an empty volume with the image's files. A volume that hides no such files keeps its data, unless a user has asked for a new one. */
+  /**
+   * Empties the volumes that `compose down` or `rm` has released, so that the engine fills them with the image's files
+   * again. A volume that hides no such files keeps its data, unless a user has asked for a new one.
+   */
   async renewReleased(image: string): Promise<void> {
     const { assignment, calls } = this.#task;
     for (const mount of assignment.spec?.container?.mounts ?? []) {
@@ -237,6 +244,7 @@ class UnnamedVolumes implements TaskStep {
   searchAtEnd(signal: AbortSignal): Promise<void> | undefined {
     const { container, status } = this.#task;
     const { observed } = container;
+    // An observation with a `kind` is no container.
     if (status.state > TaskState.RUNNING || "kind" in observed || !observed.anonymous) return undefined;
     if (!hasEnded(observed) || this.#searched === observed) return undefined;
     this.#container = observed;
@@ -303,6 +311,7 @@ class UnnamedVolumes implements TaskStep {
     }
   }
 
+  /** The anonymous volumes that must still be searched for a first write. */
   get #unwritten() {
     const mounts = reportedMounts(this.#container?.anonymous);
     // Outside a stack, a status that format 10 stored does not say whether the image has files.

@@ -28,7 +28,10 @@ export const volumesFromStep: MakeTaskStep = (task, { neighbours, engine, clock 
       .sort()
       .join();
 
-  /** The task's owner, or else the source's running task, its next one, or its last one. */
+  /**
+   * The task whose volumes to mount: for a sidecar of the source, the task that it runs beside. Otherwise the source's
+   * running task, its next one, or its last one.
+   */
   const taskOf = ({ serviceId }: VolumeSource): LocalTask | undefined => {
     const owner = neighbours.ownerOf(task)?.task;
     if (owner?.assignment.serviceId === serviceId) return owner;
@@ -39,7 +42,10 @@ export const volumesFromStep: MakeTaskStep = (task, { neighbours, engine, clock 
       .sort((a, b) => rank(b) - rank(a) || millis(b.status.timestamp) - millis(a.status.timestamp))[0];
   };
 
-  /** The volumes of a job or a failed task whose container was pruned. Any other source runs again instead. */
+  /**
+   * The volumes that a job or a failed task reported before its container was pruned. Any other source gets a new
+   * container, so the caller waits for that.
+   */
   const volumesLeftBy = async ({ status, assignment }: LocalTask): Promise<Volumes | undefined> => {
     const isJob = assignment.desiredState === TaskState.COMPLETE;
     const volumes = status.container?.unnamed?.volumes ?? [];

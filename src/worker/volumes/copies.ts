@@ -96,9 +96,11 @@ export async function listCopies(request: CopiesRequest, modules: Modules, signa
       ...(await findVolumes(request, modules, signal)),
       ...(await findBindDirectories(request, modules, signal)),
     ]);
-    // The notes are read after the list, because a note is written before its volume goes.
+    // A *mark* tells a volume from a later one of the same name. When a user removes a volume through Skep, its mark is
+    // noted first. So reading the notes after the list explains every volume that is missing for that reason.
     const removedMarks: string[] = [];
     for (const mark of request.marks) if (await marks?.isRemoved(mark)) removedMarks.push(mark);
+    // The stamp grows with the leader's queries, so a lower one reveals a disk that was cloned or rolled back.
     const diskStamp = request.names.length > 0 ? await marks?.diskStamp?.read() : undefined;
     // A task may be waiting for this response, so it does not wait for the disk.
     if (request.isHome) void marks?.diskStamp?.advance();
@@ -131,6 +133,7 @@ async function withPools(
   return Promise.all(
     found.map(async (copy) => {
       const status = statuses.get(copy.name);
+      // With `keptUntilMs`, the data has left the pool, which keeps its restore points until then.
       const pooled = status?.keptUntilMs ? { ...copy, formerPool: status } : { ...copy, pool: status };
       if (!isBindDirectory(copy.name)) return pooled;
       const poolObstacle = asksPool && !copy.isFile ? await poolMover?.pools.obstacleOf(copy.name) : undefined;
@@ -146,6 +149,7 @@ async function roomFor(
   if (volumeFiles === undefined) return { copyObstacle: "its engine is remote, so it cannot access volumes" };
   const copyObstacle = await volumeFiles.check(undefined).then(() => "", messageOf);
   const { dataRoot = "" } = await engine.info(signal);
+  // With userns-remap, the data root ends in the mapped ids, as in /var/lib/docker/100000.100000.
   const idMapping = /\/(\d+\.\d+)$/.exec(dataRoot)?.[1] ?? "";
   return { copyObstacle, idMapping, freeBytes: await volumeFiles.freeBytes(dataRoot) };
 }
@@ -200,6 +204,7 @@ async function findBindDirectories(
   const roots = asksMore
     ? [files?.dataDirectory, (await engine.info(signal)).dataRoot].flatMap((each) => each || [])
     : [];
+  // These are the daemon's and the engine's own directories. A path that overlaps one is reported as `hasNodeState`.
   const nodeState = await Promise.all(roots.map(async (root) => (await files?.resolve?.(root))?.realPath ?? root));
   const resolved = new Set(resolvedOnly);
   const found: VolumeCopy[] = [];
@@ -210,6 +215,7 @@ async function findBindDirectories(
     const facts: Partial<DirectoryFacts> | undefined = seen?.has(name) ? seen.get(name) : await look(name);
     if (facts === undefined) continue;
     const listed = listsFiles && !facts.isFile ? await files?.list?.(name) : undefined;
+    // `laid` describes the project files that a deploy has synced into the directory.
     const inside = asksRoom && facts.laid ? paths.filter((each) => each !== name && isWithin(each, name)) : [];
     const isUnchangedApart = inside.length > 0 ? await files?.isUnchangedApart?.(name, inside) : undefined;
     const laid = facts.laid && { ...facts.laid, isUnchangedApart };

@@ -58,7 +58,10 @@ export class NewerCopies {
     }
   }
 
-  /** A move or a restore onto this node has set its old copy aside. */
+  /**
+   * Whether this is an old copy of a listed volume: one that a move or a restore has set aside, or the volume itself
+   * unless this node is its home.
+   */
   #isOldCopy(name: string): boolean {
     const copy = parseCopyName(name);
     return !!this.#wanted?.some(({ id, isHome }) =>

@@ -9,7 +9,9 @@ export interface QuiescibleTask {
   readonly isJob: boolean;
   /** A start of its container is under way. */
   readonly isStarting: boolean;
-  /** After a stop. `back` also holds for a task that the leader no longer wants. */
+  /**
+   * Whether the task runs again after a backup has stopped it. One that the leader no longer wants counts as `back`.
+   */
   readonly comeback: "back" | "pending" | { readonly failure: string };
   writes(volume: string): boolean;
   /** Makes the task decide again. */
@@ -49,7 +51,7 @@ export class QuiescedVolumes {
     for (const id of [...this.#pauses.keys()].slice(0, -pausesMax)) this.#pauses.delete(id);
   }
 
-  /** The present moment, for `hasHeld`. */
+  /** Counts how often a volume was reopened. A caller notes it, and later passes it to `hasHeld` as a point in time. */
   get mark(): number {
     return this.#openings;
   }

@@ -44,9 +44,12 @@ export function conflictingData(
   const isPredecessor = own.succeeds.includes(other.taskId);
   const isSameService = other.serviceId === own.serviceId;
   const isSameName = other.serviceName === own.serviceName;
+  // With `order: start-first`, the service's old and new tasks overlap on purpose.
   if (isSameService && task.data?.startsFirst) return undefined;
   if (other.succeeds.includes(own.taskId)) return shared[0];
   if (isSameName && other.slot === own.slot) return shared[0];
+  // Any other container blocks the task only if it is on its way out, or foreign, and only on data that is the task's
+  // only copy. The same name with another ID is a service that was removed and created again.
   const isLeaving =
     isPredecessor ||
     (isSameName ? writerState !== "wanted" || !isSameService : writerState === "removed" || writerState === "foreign");

@@ -16,7 +16,9 @@ import {
 import { isExternalVolume, projectOf, type View } from "../../../store/index.ts";
 import { volumeUsers } from "../volumes/users.ts";
 
-/** `staying`: the node has nothing of the preview any more, and these other volumes. */
+/**
+ * `blocker`: why the node still has volumes of the preview. `staying`: it has none, and these are its other volumes.
+ */
 export type Clearance = { readonly blocker: string } | { readonly staying: readonly string[] };
 
 export async function clearNode(
@@ -27,22 +29,23 @@ export async function clearNode(
 ): Promise<Clearance> {
   const silent = { blocker: `${nodeName(node)} is not responding` };
   const list = async () => (await volumes.list({ nodeIds: [node.id] }))[0]?.copies;
-  // An engine gives whole seconds.
+  // A node that did not list its volumes when the preview was created may have an older volume with a matching name,
+  // which is not the preview's. The second of slack is for the engine, which reports whole seconds.
   const isOlder = ({ createdAt }: VolumeCopy): boolean =>
     preview.unasked.includes(node.id) && !(Date.parse(createdAt) > millis(preview.createdAt) - 1_000);
   const isOwn = (copy: VolumeCopy): boolean => isOfStack(store, copy, stack) && !isOlder(copy);
 
   const before = await list();
   if (before === undefined) return silent;
-  const isFree = freeIn(store);
+  const removable = removabilityIn(store);
   // The removal by label also waits for the last containers, which may still set anonymous volumes aside.
-  if (before.every((copy) => stackIn(copy.labels) !== stack || (isOwn(copy) && isFree(copy) === true)))
+  if (before.every((copy) => stackIn(copy.labels) !== stack || (isOwn(copy) && removable(copy) === true)))
     await volumes.prune(stackLabel, stack, [node.id]);
 
   const rest = await list();
   if (rest === undefined) return silent;
   const own = rest.filter(isOwn);
-  const evaluate = freeIn(store);
+  const evaluate = removabilityIn(store);
   const names = own.flatMap((copy) => (evaluate(copy) === true ? copy.name : []));
   const { errors } = names.length === 0 ? { errors: [] } : await volumes.remove(node.id, names);
   const [blocker] = [
@@ -60,8 +63,11 @@ function isOfStack(view: View, copy: VolumeCopy, stack: string): boolean {
   return owner === stack && copy.name.startsWith(`${stack}_`);
 }
 
-/** Says why a copy must stay for now. An engine would not protect the volume of a service without a container. */
-function freeIn(view: View): (copy: VolumeCopy) => true | string {
+/**
+ * Returns a check that gives true if a copy may be removed, and otherwise the reason why it must stay for now. An
+ * engine would not protect the volume of a service without a container.
+ */
+function removabilityIn(view: View): (copy: VolumeCopy) => true | string {
   const users = volumeUsers(view);
   return (copy) => {
     const [user] = users.get(copy.name) ?? users.get(volumeOf(copy)) ?? [];

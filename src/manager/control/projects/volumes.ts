@@ -12,7 +12,10 @@ import { stackIn, stackOf } from "../../../model/index.ts";
  */
 export const externalBytesMax = 512 * 1024;
 
-/** `declared` is undefined for a client that does not describe its file, whose deploy outdates the last description. */
+/**
+ * Stores what the Compose file declares. `declared` is undefined if the client sends no such description. The stored
+ * one is then dropped, because this deploy makes it outdated.
+ */
 export function withDeclaration(project: Project, declared: ProjectDeclaration | undefined): Project {
   const namesOf = (isExternal: boolean) =>
     (declared?.volumes ?? []).flatMap((each) => (each.isExternal === isExternal ? each.name : []));
@@ -43,7 +46,10 @@ export function externalBytesOf({ externalVolumes }: Project): number {
   return externalVolumes.reduce((sum, name) => sum + name.length, 0);
 }
 
-/** A name in both lists is external. None is dropped for space, because a removal could then delete that volume. */
+/**
+ * Takes `own` off the project's list of external volumes, and adds `external`, which wins if a name is in both. The
+ * list is never cut to fit its limit, because removing the stack could then delete an external volume.
+ */
 export function withVolumes(project: Project, own: readonly string[], external: readonly string[]): Project {
   const declared = (project.declared?.volumes ?? []).flatMap(({ name, isExternal }) => (isExternal ? name : []));
   const owned = new Set(own);

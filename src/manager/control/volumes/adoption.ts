@@ -36,6 +36,7 @@ export async function findUnhomedDirectories(
   named?: string,
 ): Promise<readonly Volume[]> {
   const used = [...tasks].flatMap((task) => unhomedRowsOf(view, task));
+  // No task shows where an idle service's directory is. It then belongs to the only node that has files at the path.
   const isIdle = named !== undefined && idleWriterOf(view, named) !== undefined;
   const names = [...new Set([...used.map(({ id }) => id), ...(isIdle ? [named] : [])])];
   if (names.length === 0 || volumes === undefined) return [];
@@ -47,8 +48,10 @@ export async function findUnhomedDirectories(
       copies ? { isHome: node.id === home, copy: copies.find(({ name }) => name === id) } : [],
     );
     const own = found.find(({ isHome }) => isHome)?.copy;
+    // A single file, a network file system, and a path that tasks write on two nodes get no home.
     if (!own || own.isFile || own.isShared || rows.some((row) => row.id === id && row.home !== home)) return false;
     const others = found.filter(({ isHome }) => !isHome);
+    // Placeholders are files such as `.gitkeep`, which every clone of a repository has.
     const isUnique = others.length > 0 && others.every(({ copy }) => !copy || copy.hasOnlyPlaceholders);
     return id === named || (isUnique && !isUserHome(id));
   });
@@ -70,6 +73,7 @@ export function adoptDirectories(tx: Transaction, rows: readonly Volume[]): void
   }
 }
 
+/** Proposes a row, with the task's node as the home, for each directory that the task writes and that has no row. */
 function unhomedRowsOf(view: View, task: Task): readonly Volume[] {
   if (task.localFolders.length + task.filledFolders.length === 0 || !isLive(task) || !isOnNode(task)) return [];
   const user = dataUserOf(view, task);
@@ -84,7 +88,10 @@ function idleRowsOf(view: View, id: string, home: string): readonly Volume[] {
   return service ? [firstRowOf(view.table("node"), home, { id, service: service.name, slot: 1 })] : [];
 }
 
-/** The writer of a project's data without a home, if none has a task, as with a tool that only `compose run` starts. */
+/**
+ * A service that writes this project directory, if the directory has no row and all its writers are idle: they have no
+ * live task, like a tool that only `compose run` starts.
+ */
 function idleWriterOf(view: View, id: string): Service | undefined {
   const writers = mountedPathsOf(view)
     .filter(({ path, role, isInProject }) => path === id && role === "data" && isInProject)

@@ -26,10 +26,14 @@ import { mountedSinceMs } from "./mounted-directories.ts";
 /** Whether the directory is written, by the id of each node that was to search it. Undefined: it did not respond. */
 export type Writes = ReadonlyMap<string, boolean | undefined>;
 
-/** The uses of a project's data directory whose task must not start without its earlier writes. */
+/**
+ * The mounts that write a project's data directory, if every writer has one replica and must not start without its
+ * earlier writes. Otherwise empty.
+ */
 export function soleWritersOf(view: View, { path, role, isInProject, writers }: MountedPath): readonly PathUse[] {
   if (role !== "data" || !isInProject || isUserHome(path)) return [];
-  // A task that may start without its data would leave a home, but it waits for a directory without one.
+  // Under `skep.data=prefer`, a home would do harm: it lets the task start elsewhere without its data, whereas a task
+  // without a home waits for a node that has the directory.
   if (writers.some(({ spec }) => !hasOneSlot(spec) || mayLeaveData(view, spec))) return [];
   return writers.filter(({ mount }) => mount.source === path);
 }
@@ -63,6 +67,7 @@ export async function searchWrites(
     const askedMs = clock.now();
     const [answer] = await volumes.list({ names, nodeIds: [nodeId], measure: true, withinMs: searchTimeoutMs });
     for (const id of names) {
+      // A copy that holds only the project files that a deploy synced (`laid`), all unchanged, has no writes.
       const isWritten = answer?.copies?.some(
         (copy) =>
           copy.name === id &&

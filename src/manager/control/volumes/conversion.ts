@@ -42,6 +42,7 @@ export async function planConversion(
   const users = convertibleUsersOf(view, directory);
   const [stack, ...otherStacks] = new Set(users.map((service) => stackOf(specOf(view, service))));
   const own = otherStacks.length === 0 ? stack : undefined;
+  // `/srv/shop/.my data` gives `my-data`, and in the stack `shop` the volume `shop_my-data`.
   const key = lastNameOf(directory)
     .replace(/[^\w.-]/g, "-")
     .replace(/^[_.-]+/, "");
@@ -67,6 +68,7 @@ export interface Converted {
 export function finishConversion(tx: Transaction, { directory, volume, nodeId }: Conversion): Converted {
   const users = convertibleUsersOf(tx, directory);
   const row = tx.table("volume").get(directory);
+  // The tasks are kept stopped by a `move` in the directory's row. Without it, they may have started again.
   if (row?.home !== nodeId || row.move === undefined)
     throw refusal(directory, "its tasks may have run during the last copy");
   requireFreeName(tx, volume, []);
@@ -77,6 +79,7 @@ export function finishConversion(tx: Transaction, { directory, volume, nodeId }:
   const copy = { state: HomeCopyState.PRESENT, mark: "" };
   const nodes = tx.table("node");
   tx.put("volume", firstRowOf(nodes, nodeId, { id: volume, service, slot, copy }));
+  // The directory keeps a row without a home, whose `convertedTo` refuses later mounts of the outdated files.
   const left = copyTransitions.homeChanged(row, nodes, { by: "conversion", to: "" });
   tx.put("volume", { ...left, hostname, failure: undefined, convertedTo: volume });
   return {

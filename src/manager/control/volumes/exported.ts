@@ -47,7 +47,7 @@ export interface ExportedSource {
   readonly nodeId?: string;
   /** The outermost exported directory around it. */
   readonly parent?: string;
-  /** It follows "because". */
+  /** Why the source is omitted, as a clause that follows "because". */
   readonly reason?: string;
 }
 
@@ -82,6 +82,8 @@ export function exportedSourcesOf(stack: Stack, answers: readonly NodeCopies[]):
     const reason = byName ?? sharingOf(stack, id, located?.realPath ?? id, foreign);
     return located && reason === undefined ? located : { id, content: "omitted", reason: reason ?? "" };
   });
+  // Parents come first. A path inside an exported directory needs no archive of its own if it only has project files,
+  // or if the parent is exported as data.
   const placed: Found[] = [];
   for (const source of found.toSorted((a, b) => a.id.length - b.id.length)) {
     const parents = placed.filter((outer) => outer.content !== "inside" && contains(outer, source));
@@ -109,7 +111,10 @@ function omissionOf(stack: Stack, id: string, uses: readonly Use[]): string | un
   return undefined;
 }
 
-/** `place`: the source, or where its link leads. Another project may read what is the stack's own. */
+/**
+ * Gives a reason to omit a source that another project shares. `place`: the source, or where its symlink leads. Another
+ * project that only reads the stack's own source does not count.
+ */
 function sharingOf(stack: Stack, id: string, place: string, foreign: readonly Use[]): string | undefined {
   const isShared = (other: Use): boolean => {
     if (other.kind === "data") return pathsOverlap(other.id, place);
@@ -127,6 +132,9 @@ function isOwn({ view, name }: Stack, id: string): boolean {
   return isBindDirectory(id) ? isProjectPath(view, name, id) : !isExternalVolume(projectOf(view, name), id);
 }
 
+/**
+ * Finds the node to read a source on: its home, or else a node that has it, preferably one with a task of the stack.
+ */
 function locate({ view, name }: Stack, id: string, uses: readonly Use[], answers: readonly NodeCopies[]): Found {
   const row = view.table("volume").get(id);
   const tasks = uses.flatMap(({ service }) => [...view.table("task").by("service", service.id)]);
@@ -136,6 +144,7 @@ function locate({ view, name }: Stack, id: string, uses: readonly Use[], answers
   const held = asked.flatMap(({ node, copies = [] }) =>
     copies.flatMap((copy) => (copy.name === id ? { copy, nodeId: node.id } : [])),
   );
+  // A mark is the identifier that the home has reported for its copy, so it proves that the copy once existed.
   const isLost = row?.home && (isCopyLost(row) || (held.length === 0 && row.copy?.mark));
   if (silent && held.length === 0)
     throw new SwarmError("Unavailable", `${id} is on node ${nodeName(silent.node)}, which does not respond`);

@@ -35,11 +35,17 @@ export class NodeFacts implements DataFacts {
   readonly undecided = new Map<Service, string>();
   readonly #view: View;
   readonly #answers = new Map<string, readonly NodeCopies[]>();
-  /** Also has the directories whose copies tell only their real path. */
+  /**
+   * The responses for resolving symlinks. Unlike `#answers`, it includes paths that were asked only for their target.
+   */
   readonly #linkAnswers = new Map<string, readonly NodeCopies[]>();
-  /** Undefined: a node that may have the files did not respond. */
+  /** Whether a search has found written files, by id. Undefined: a node that may have the files did not respond. */
   readonly #written = new Map<string, boolean | undefined>();
   readonly #changedMs = new Map<string, number>();
+  /**
+   * The questions for the next round. `links`: where does this path lead? `looks`: does it exist, and is it empty?
+   * `searches`: has a file changed? `pools`: can the node keep it in a pool, which is a file system with snapshots?
+   */
   readonly #open = {
     links: new Set<string>(),
     looks: new Set<string>(),
@@ -92,7 +98,7 @@ export class NodeFacts implements DataFacts {
     return copiesIn(this.#answersOn(id), id).find((copy) => !isBlankDirectory(copy))?.realPath ?? id;
   }
 
-  /** How each node with a link on the way sees these paths. */
+  /** For each node that has a symlink in one of these paths, a function that resolves a path as that node would. */
   linksOn(paths: readonly string[]): readonly RealPathOf[] {
     const all = [...new Set(paths.flatMap(withParents))].filter(isDirectoryPath);
     for (const path of all) if (!this.#linkAnswers.has(path)) this.#open.links.add(path);
@@ -137,8 +143,8 @@ export class NodeFacts implements DataFacts {
   }
 
   /**
-   * Whether the tasks only read the directory. An empty directory is there to be written, and a task needs to have run:
-   * one of the service named `by`, or else one of each service.
+   * Whether the tasks only read the directory. False for an empty directory, which is there to be written. Also false
+   * until a task has run, and so had the chance to write: one of the service named `by`, or else one of each service.
    */
   isOnlyRead(id: string, by?: string): boolean {
     if (!isBindDirectory(id) || this.hasHome(id) || this.contentOf(id) !== "files") return false;
@@ -206,6 +212,7 @@ export class NodeFacts implements DataFacts {
       // times.
       const sinceMs = isBindDirectory(id) && !this.hasHome(id) ? mountedSinceMs(this.#view, id) : undefined;
       const times = copiesIn(answers, id).flatMap((copy) =>
+        // Project files that a deploy has synced (`laid`), and that nobody has changed, are no writes.
         copy.laid?.isUnchanged ? [] : lastChangeMs(copy, askedMs, clock.now()),
       );
       this.#written.set(id, times.some((ms) => ms >= (sinceMs ?? 0)) || (isSilent ? undefined : false));

@@ -15,7 +15,7 @@ import {
 import { nameKey, rowsForChange, startedTasksOf, unnamedVolumesOf, type View } from "../../../store/index.ts";
 import type { NodeFacts } from "./facts.ts";
 
-/** Finds new mounts, configs and secrets that cover part of a retained volume. */
+/** Finds new mounts, configs and secrets that cover part of an anonymous volume which Skep retains across tasks. */
 export function hiddenFiles(
   before: ServiceSpec | undefined,
   after: ServiceSpec,
@@ -46,10 +46,12 @@ export function takeoverConflicts(view: View, after: ServiceSpec, facts: NodeFac
     .filter((each) => each.isWritten);
   const isWritten = (ids: readonly string[]) =>
     ids.some((id) => view.table("volume").get(id) ?? written.some(({ name }) => name === id));
+  // `keptAt.from` lists the anonymous volumes whose files the next task is to move into the named volume `id`.
   return (named.length === 0 ? [] : rowsForChange(view, serviceId, after)).flatMap(({ id, keptAt }) => {
     if (!keptAt?.from.length || !named.includes(id) || facts.contentOf(id) !== "files" || !facts.isWritten(id))
       return [];
     const text = `the volume ${id} is not empty. If it has files with the same names, ${service} would start without the files that it wrote at ${keptAt.path}`;
+    // Nothing is at stake if the label accepts an empty start, or if no task has written to the anonymous volumes.
     if (acceptsEmptyVolumes(after.annotations?.labels) || !isWritten(keptAt.from)) return [];
     const remedies = ["to keep them, mount a new volume there", `to accept that, set the label ${dataLabel}=prefer`];
     return { service, text, remedies };

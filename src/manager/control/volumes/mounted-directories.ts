@@ -26,12 +26,16 @@ const mountedMax = 5_000;
 export function mountedSinceMs(view: View, path: string): number | undefined {
   const row = view.table("mountedFolder").get(withPlainSlashes(path));
   if (row) return millis(row.since);
-  const times = servicesWriting(view, path).map((service) => gotAtMs(view, service, path));
+  const times = servicesWriting(view, path).map((service) => firstMountedMs(view, service, path));
   return times.length === 0 ? undefined : Math.min(...times);
 }
 
-/** For a directory that an earlier release mounted. The revisions tell the time only if they show the change. */
-function gotAtMs(view: View, service: Service, path: string): number {
+/**
+ * When the service first mounted a directory that has no row, because an earlier version of Skep mounted it. That is
+ * the time of the first revision with the mount, if the revision before it is still stored. Otherwise the mount may be
+ * older, so the service's creation counts.
+ */
+function firstMountedMs(view: View, service: Service, path: string): number {
   const revisions = [...view.table("revision").by("service", service.id)].sort((a, b) => a.number - b.number);
   const first = revisions.find(({ spec }) => spec && writes(spec, path));
   return millis(
@@ -71,11 +75,13 @@ export function recordDirectories(
     const id = withPlainSlashes(path);
     const row = tx.table("mountedFolder").get(id);
     const isOnlyRead = searched?.get(path);
-    // A later checkout in the same place has newer files, which no task wrote.
+    // Forget a directory that was only read once its last service stops mounting it. A later checkout in the same place
+    // has newer files, which would pass for a task's writes.
     if (isOnlyRead && old.includes(path) && !next.includes(path) && servicesWriting(tx, path).length <= 1) {
       if (row) tx.delete("mountedFolder", id);
     } else if (row === undefined || row.isOnlyRead !== (isOnlyRead ?? row.isOnlyRead)) {
       const wasLeft = [...tx.table("leftFolders").all()].some(({ targets }) => Object.hasOwn(targets, id));
+      // The time 0 makes every file count as written, for a directory that a removed service wrote or that has a home.
       const since = wallTime(mountedSinceMs(tx, path) ?? (wasLeft || tx.table("volume").get(path) ? 0 : sinceMs));
       if (!row && tx.table("mountedFolder").size >= mountedMax) makeRoom(tx, "mountedFolder", mountedMax);
       tx.put("mountedFolder", { ...row, id, meta: row?.meta, since, isOnlyRead: isOnlyRead ?? false });
@@ -109,12 +115,14 @@ export function leftDirectoriesOf(
   const left = [...view.table("leftFolders").all()]
     .filter((row) => names.includes(row.id) || (stack !== undefined && row.stack === stack))
     .flatMap(({ id: service, targets }) => Object.entries(targets).map(([id, target]) => ({ service, id, target })));
+  // A directory whose home names one of the services counts too. Its path in the container is unknown, hence "".
   const homed = [...new Set(names.flatMap((name) => [...view.table("volume").by("service", name)]))]
     .filter(
       ({ id, home, service }) =>
         home && isBindDirectory(id) && names.includes(service) && !left.some((each) => each.id === id),
     )
     .map(({ id, service }) => ({ service, id, target: "" }));
+  // A row without a home means that a user has given the data up.
   const isForgotten = (id: string): boolean => view.table("volume").get(id)?.home === "";
   return [...left, ...homed].filter(
     ({ id, target }) => !isForgotten(id) && (target || servicesWriting(view, id).length === 0),

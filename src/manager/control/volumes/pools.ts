@@ -34,11 +34,13 @@ import {
 } from "../../../store/index.ts";
 import type { NodeFacts } from "./facts.ts";
 
+// A *pool* is a file system with snapshots, which a label asks for. Removing the label resolves most refusals here.
 const withoutLabel = `remove the label ${snapshotsLabel.name}`;
 
 /** A rollback is never refused for a pool. Data that cannot move in stays where it is, and becomes a problem. */
 export function poolFindings(view: View, change: DataChange, facts: NodeFacts): readonly ChangeFinding[] {
   const { cause, before, after, staying } = change;
+  // `rollback` is that of a stack, and `return` that of one service.
   if (cause === "rollback" || cause === "return") return [];
   const known = pooledData([...before, ...staying]);
   const wanted = pooledData([...after, ...staying]);
@@ -52,7 +54,8 @@ export function poolFindings(view: View, change: DataChange, facts: NodeFacts): 
       added.map(([id]) => id),
     ),
     ...added.flatMap(([id, spec]) => [
-      // A new service has no tasks to stop, even if its `pre_start` step has written the data.
+      // A finding with remedies refuses the change. One without only warns that the tasks stop briefly, which does not
+      // concern a new service, even if its `pre_start` step has written the data.
       ...obstacles(view, id, spec, facts).filter(({ remedies }) => remedies || before.length > 0),
       ...homeless(view, id, spec, facts),
     ]),
@@ -120,7 +123,7 @@ function hiddenLinks(
   });
 }
 
-/** Asks the data's home, or each node that may become its home. */
+/** Finds what keeps the data out of a pool on its home, or on each node that may become its home. */
 function obstacles(view: View, id: string, spec: ServiceSpec, facts: NodeFacts): readonly ChangeFinding[] {
   const service = nameOf(spec);
   const home = hasFirmHome(view, id) ? view.table("volume").get(id)?.home : undefined;
@@ -130,6 +133,7 @@ function obstacles(view: View, id: string, spec: ServiceSpec, facts: NodeFacts):
       node.spec?.availability === NodeAvailability.ACTIVE && isResponsive(node) && allowsNode(view, spec, node.id);
     if (!(home ? node.id === home : isCandidate) || !node.description?.engine) return [];
     const name = nodeName(node);
+    // A node that can make a pool reports an empty obstacle. One that knows no pools reports none at all.
     const obstacle = answer.copies
       ? (answer.poolObstacle ?? "its Skep version or its engine has no pools")
       : `it ${answer.unanswered.message}`;
@@ -155,7 +159,7 @@ function obstacles(view: View, id: string, spec: ServiceSpec, facts: NodeFacts):
   });
 }
 
-/** Data whose services are removed stays in its pool. */
+/** Warns that data leaves its pool because the label is removed. Data whose services are removed stays in its pool. */
 function departure(
   view: View,
   id: string,
@@ -178,6 +182,7 @@ function homeless(view: View, id: string, spec: ServiceSpec, facts: NodeFacts): 
       { service, text: `the ${dataName(id)} moves into a pool only if all replicas of ${service} run on one node` },
     ];
   const copies = facts.poolAnswersOn(id).flatMap(({ copies = [] }) => copies.filter(({ name }) => name === id));
+  // Such a directory gets a home with its first task: it is missing, empty, or made of synced project files (`laid`).
   const isAdopted = copies.length <= 1 && copies.every((copy) => isBlankDirectory(copy) || copy.laid);
   if (!isBindDirectory(id) || isAdopted || copies.some((copy) => copy.isFile || copy.isShared || copy.poolObstacle))
     return [];

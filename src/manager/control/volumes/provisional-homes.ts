@@ -97,7 +97,7 @@ export async function updateProvisionalHomes(modules: Modules): Promise<void> {
 /** A data directory of a checkout that has no permanent home. */
 interface Directory {
   readonly id: string;
-  /** Its provisional home. */
+  /** Its row, if it has a provisional home. */
   readonly row: Volume | undefined;
   /** One for each stack that mounts it. */
   readonly mounted: readonly MountedPath[];
@@ -126,7 +126,7 @@ function hasSeveralHosts(view: View): boolean {
   return [...view.table("node").all()].filter(({ description }) => description?.engine).length > 1;
 }
 
-/** Whether a task writes the directory, or did so until `down`. */
+/** Whether a task writes the directory. One that no service mounts counts too, since `compose down` keeps its data. */
 const isInUse = ({ mounted, writers }: Directory): boolean => writers.length > 0 || mounted.length === 0;
 
 /** The node that becomes the permanent home if the directory is written there. */
@@ -141,7 +141,10 @@ function lastingHomeOf(view: View, directory: Directory, responses: readonly Nod
   return fitting.length === 1 ? fitting[0] : undefined;
 }
 
-/** A search reads the whole tree, so it waits until a task could leave the directory, or its home could end. */
+/**
+ * The nodes that must search the directory for changed files. A search reads the whole tree, so it runs only if a task
+ * could start on another node, or if the provisional home could be dropped.
+ */
 function nodesToSearch(view: View, directory: Directory, responses: readonly NodeCopies[]): readonly string[] {
   const { id, row, writers } = directory;
   const holders = localHoldersOf(id, responses);
@@ -182,11 +185,12 @@ function ownerOf(view: View, mounted: MountedPath): PathUse | undefined {
   );
 }
 
-/** The home outlasts `down`. */
+/** Whether backups need the home. They still do after `compose down`, when no service mounts the directory. */
 function isNeededByBackups(view: View, { mounted }: Directory): boolean {
   return savesCheckouts(view.cluster) && (mounted.length === 0 || mounted.some((each) => ownerOf(view, each)));
 }
 
+/** Gives the directory a provisional home if exactly one node has files in it, and all its writers belong there. */
 function adopt(tx: Transaction, id: string, mounted: readonly MountedPath[], responses: readonly NodeCopies[]): void {
   const [owner] = mounted.flatMap((each) => ownerOf(tx, each) ?? []);
   const [holder, ...others] = holdersOf(id, responses);
@@ -201,7 +205,10 @@ function adopt(tx: Transaction, id: string, mounted: readonly MountedPath[], res
   tx.put("volume", { ...row, provisionalHome: home });
 }
 
-/** A tool that only `compose run` starts has no task of its own. */
+/**
+ * Whether the writer has no task or home on another node. Without a placed task, as for a tool that only `compose run`
+ * starts, its constraints must allow this node.
+ */
 function belongsOn(view: View, { service, spec }: PathUse, nodeId: string): boolean {
   const tasks = [...view.table("task").by("service", service.id)].filter(isWanted);
   const homes = homedVolumesOf(view, dataUserForSpec(view, { serviceId: service.id, slot: 1 }, spec));
@@ -209,6 +216,7 @@ function belongsOn(view: View, { service, spec }: PathUse, nodeId: string): bool
   return nodeIds.every((each) => each === nodeId) && (tasks.some(isOnNode) || allowsNode(view, spec, nodeId));
 }
 
+/** Makes a provisional home permanent, keeps it, or drops it once backups do not need it or another node has a copy. */
 function review(
   tx: Transaction,
   directory: Directory,
@@ -217,6 +225,7 @@ function review(
   writes: Writes,
 ): void {
   const isPinned = directory.mounted.some(({ writers }) => writers.some(({ spec }) => asksForOneHome(spec)));
+  // The home becomes permanent if a label asks for one, or if the row lists older copies that must not be forgotten.
   if (isPinned || staleNodesOf(row).length + row.oldCopies.length > 0)
     return tx.put("volume", { ...row, provisionalHome: undefined });
   const isSilent = !responses.some(({ node, copies }) => node.id === row.home && copies);

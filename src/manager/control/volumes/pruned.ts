@@ -23,14 +23,16 @@ export function settlePrunedVolumes(tx: Transaction, spec: ServiceSpec, isHistor
   const { name: service = "", labels } = spec.annotations ?? {};
   const marked = [...tx.table("volume").by("pruned", stack)].filter((row): row is KeptVolume => !!row.keptAt);
   if (marked.length === 0) return;
+  // With entries in `from`, the files are still in those other volumes, so mounting this one would not bring them.
   const isMounted = ({ id, keptAt }: KeptVolume): boolean =>
     keptAt.from.length === 0 && allMountsOf(spec).some(({ source }) => source === id);
-  // A service that returns is no successor of another.
+  // A service that has retained volumes under its own name is coming back, so it is not a renamed one.
   const own = keptVolumesOf(tx, spec);
   const others = own.length > 0 || isHistory ? [] : marked;
   const ofImage = others.filter(({ keptAt }) => keptAt.prunedImage === imageKeyOf(spec));
   const taken = others.filter(isMounted);
-  // Of several renamed services with one image, each takes the volumes of its own predecessor.
+  // `owed` are the volumes that this service must mount. If several removed services had its image, a volume that it
+  // mounts tells which of them it replaces. If it mounts none, it owes all of them.
   const owed = ofImage.filter(
     ({ keptAt }) => taken.length === 0 || taken.some((each) => each.keptAt.service === keptAt.service),
   );

@@ -68,6 +68,7 @@ export class VolumeRecords {
       if (replicas) putReplicaCopies(tx, replicaTransitions.dismissed(replicas));
       if (row === undefined && replicas) return name;
       if (row === undefined) throw new SwarmError("NotFound", `volume ${name} has no home`);
+      // The conversion has listed the directory's former home as the first node with a stale copy.
       if (row.convertedTo !== undefined) {
         const back = copyTransitions.homeChanged(row, tx.table("node"), {
           by: "choice",
@@ -78,6 +79,7 @@ export class VolumeRecords {
       }
       const failure = row.failure?.isRequested ? undefined : row.failure;
       const isReplaced = row.copy?.state === HomeCopyState.REPLACED;
+      // A mark identifies the home's copy. Clearing it accepts whichever copy the node has under that name.
       const copy = isReplaced ? { state: HomeCopyState.PRESENT, mark: "" } : row.copy;
       const anonymous = row.anonymous.filter(
         ({ service }) => [...tx.table("service").by("name", nameKey(service))].length > 0,
@@ -140,17 +142,18 @@ function dropCopy(tx: Transaction, copy: RemovedCopy, users: ReadonlyMap<string,
   const replicas = tx.table("replicaCopies").get(copy.name);
   if (replicas) putReplicaCopies(tx, replicaTransitions.copyRemoved(replicas, copy.nodeId));
   const parsed = parseCopyName(copy.name);
+  // A set-aside copy, which a move or a restore has renamed, is listed in the row of its original volume.
   const owner = parsed?.kind === "aside" ? tx.table("volume").get(parsed.volume) : undefined;
   const row = tx.table("volume").get(copy.name) ?? owner;
   if (row === undefined) return;
-  const isNamed = users.has(row.id);
+  const isMounted = users.has(row.id);
   // A service that came meanwhile may have made the volume again.
-  if (row.home === copy.nodeId && row.id === copy.name && (isNamed || row.move)) return;
+  if (row.home === copy.nodeId && row.id === copy.name && (isMounted || row.move)) return;
   const removed = copyTransitions.copyRemoved(row, nodes, copy);
   const suspects = mayStillBeWritten(tx, copy) ? [copy.nodeId] : [];
   const next = copyTransitions.copyFound(removed, nodes, suspects, { state: "unexamined" });
   const hasDiverged = copiesOf(next).some(({ nodeId, causes }) => causes.length > 0 && nodes.get(nodeId));
-  if (next.home === "" && staleNodesOf(next).length === 0 && !hasDiverged && !isNamed) tx.delete("volume", row.id);
+  if (next.home === "" && staleNodesOf(next).length === 0 && !hasDiverged && !isMounted) tx.delete("volume", row.id);
   else if (!deepEqual(next, row)) tx.put("volume", next);
 }
 

@@ -51,6 +51,7 @@ const namesMax = 5;
 /** Sets or clears `sharesVolumes`. A change that neither adds nor replaces a task does not set it. */
 export function withSharedVolumes(view: View, asked: ServiceSpec, before?: ServiceSpec): ServiceSpec {
   const ids = idsToShare(view, withPin(asked, before));
+  // Gathering the replicas on one node hides no files if they are on one node already, or only one node has a copy.
   const isSafe = (): boolean => {
     if (before && (replicasOf(before) === 1 || keepsReplicasTogether(before))) return true;
     const isUnchanged = before && !grows(before, asked) && !replacesAllTasks(before, asked);
@@ -70,6 +71,7 @@ export function emptyCopies(view: View, { cause, before, after, staying }: DataC
       // The rollback of a service returns to a stored spec as it is.
       const spec = cause === "return" ? asked : withSharedVolumes(view, withPin(asked, earlier), earlier);
       const own = findingsOf(view, spec, earlier);
+      // Sidecars need a check of their own only if the service grows, and its replicas may spread across nodes.
       if (own.length > 0 || !earlier || !grows(earlier, spec) || separateIdsOf(spec).length < idsOf(spec).length)
         return own;
       // A sidecar gets a task beside each new replica.
@@ -84,6 +86,7 @@ export function emptyCopies(view: View, { cause, before, after, staying }: DataC
 function findingsOf(view: View, spec: ServiceSpec, before: ServiceSpec | undefined): readonly ChangeFinding[] {
   if (hasChosenPrefer(spec, view.cluster)) return [];
   const service = nameOf(spec);
+  // Data of which the replicas already have separate copies is accepted, unless the change adds replicas.
   const known = before && !grows(before, spec) ? separateIdsOf(before) : [];
   const wanted = idsToShare(view, spec);
   const blocker = whyReplicasSpread(spec);
@@ -112,6 +115,7 @@ function findingsOf(view: View, spec: ServiceSpec, before: ServiceSpec | undefin
 
 /** The data for which the replicas should run on one node, although no label asks for that. */
 function idsToShare(view: View, spec: ServiceSpec): readonly string[] {
+  // Only the services of a Compose project keep their containers.
   const isCompose = keepsContainers(spec);
   const writers = dataWriters.of(spec);
   if (!(writers === "many" || (isCompose && writers === undefined)) || hasDerivedReplicas(spec)) return [];
@@ -132,9 +136,12 @@ function nodesWithCopies(view: View, spec: ServiceSpec, id: string): readonly st
   );
 }
 
-/** Only one replica mounts a retained anonymous volume. */
+/**
+ * The data that several replicas write under one name. It leaves out retained anonymous volumes, which only one mounts.
+ */
 const dataOf = (spec: ServiceSpec) => sharedDataOf(withKeptMounts(spec, []), "SERVICE");
 const idsOf = (spec: ServiceSpec) => dataOf(spec).map(({ id }) => id);
+/** The part of that data which has no single home, so that each node with a replica has a copy of its own. */
 const separateIdsOf = (spec: ServiceSpec) => dataOf(spec).flatMap(({ id, isOnlyCopy }) => (isOnlyCopy ? [] : id));
 const grows = (before: ServiceSpec, after: ServiceSpec) => (replicasOf(after) ?? 0) > (replicasOf(before) ?? 0);
 const nameOf = ({ annotations }: ServiceSpec): string => annotations?.name ?? "";

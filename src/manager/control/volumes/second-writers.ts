@@ -23,6 +23,7 @@ import type { NodeFacts } from "./facts.ts";
 
 export function secondWriters(view: View, change: DataChange, facts: NodeFacts): readonly ChangeFinding[] {
   const { before, after, staying, orphans } = change;
+  // These are the orphans. Where the change does not name them, they are the specs in both `before` and `staying`.
   const writers = staying
     .filter((spec) => orphans?.names.includes(nameOf(spec)) ?? before.includes(spec))
     .filter((spec) => !isJob(spec) && runs(view, spec));
@@ -50,14 +51,19 @@ function conflictOf(
   if (theirs === undefined || facts.isOnlyRead(id, nameOf(orphan))) return undefined;
   const service = nameOf(spec);
   const text = `${nameOf(orphan)} is no longer in the Compose file, but keeps writing to the ${dataName(id)} alongside ${service}, which can corrupt a database`;
-  // A template stands for unknown data.
+  // A different program may share data that no task has written yet. A source with a template, whose `id` differs from
+  // it, cannot be checked, so it counts as written.
   if (!takesOver(orphan, spec, mount.target) && id === mount.source && !facts.isWritten(id)) return undefined;
   const remove = `remove ${nameOf(orphan)} with ${orphans?.pruneFlag ?? `'skep service rm ${nameOf(orphan)}'`}`;
   const share = `to share the files, mount them read-only, or set the label ${dataWriters.name}=many`;
   return { service, text, remedies: [remove, share] };
 }
 
-/** Another program, such as a queue worker or a backup tool, shares the data on purpose, unless both labels rule that out. */
+/**
+ * Whether `spec` looks like `former` under a new name: it has the same command and image. Another program, such as a
+ * queue worker or a backup tool, shares the data on purpose, unless both have `skep.data.writers=one`. So does one
+ * whose `target` in the container looks like configuration.
+ */
 export function takesOver(former: ServiceSpec, spec: ServiceSpec, target: string, ignoresImage = false): boolean {
   if ([former, spec].every(({ annotations }) => annotations?.labels[dataWriters.name] === "one")) return true;
   if (bringsSettings(target) || !deepEqual(commandOf(former), commandOf(spec))) return false;
@@ -70,6 +76,7 @@ function runs(view: View, spec: ServiceSpec): boolean {
   return service !== undefined && !isStopped(service) && [...view.table("task").by("service", service.id)].some(isLive);
 }
 
+/** Identifies the program in an image: its repository without the tag, or the digest of an image that Skep stores. */
 export function imageKeyOf({ task }: ServiceSpec): string | undefined {
   const image = task?.container?.image ?? "";
   // The repository of a build is named after its service, so a rename changes it.

@@ -29,8 +29,9 @@ import {
 } from "../../../store/index.ts";
 import type { NodeFacts } from "./facts.ts";
 
-/** A mount that a service already has is left to the problem `data-split`. */
+/** Checks only new mounts. One that a service already has is reported by the problem `data-split` instead. */
 export function splitTrees(view: View, change: DataChange, facts: NodeFacts): readonly ChangeFinding[] {
+  // Rollbacks are exempt, both of a stack (`rollback`) and of one service (`return`).
   if (change.cause === "rollback" || change.cause === "return") return [];
   return change.after.flatMap((spec) => {
     const user = userOf(view, spec);
@@ -54,6 +55,8 @@ export function splitTrees(view: View, change: DataChange, facts: NodeFacts): re
 /** The node that a new service should start on for its bind mounts, so that its group can start there too. */
 export function directoryNodeOf(view: View, spec: ServiceSpec, facts: NodeFacts): string | undefined {
   const user = userOf(view, spec);
+  // Neighbours are placed tasks that mount a parent or a child of the directory. One that mounts a parent is followed
+  // only if the directory has no files of its own yet.
   const neighbours = treeMountsOf(view, user).flatMap((own) =>
     treeNeighboursOf(view, user.serviceName, own).filter(
       ({ mount }) => !isWithin(own.id, mount.id) || facts.contentOf(own.id) !== "files",
@@ -64,6 +67,7 @@ export function directoryNodeOf(view: View, spec: ServiceSpec, facts: NodeFacts)
   );
 }
 
+/** The node that the service's data ties it to: a home, or else the only node with files in one of its directories. */
 function neededNodeOf(view: View, user: DataUser, facts: NodeFacts): string | undefined {
   const [row] = [...homedVolumesOf(view, user), ...nestedHomesOf(view, user)];
   if (row) return row.home;
@@ -72,6 +76,7 @@ function neededNodeOf(view: View, user: DataUser, facts: NodeFacts): string | un
     .find((nodeId) => nodeId && allowsNode(view, user.spec, nodeId));
 }
 
+/** Warns if a mounted directory has *parts*, such as subdirectories with homes, on nodes where the task cannot run. */
 function unseenParts(view: View, user: DataUser, mounts: readonly LocalData[]): readonly ChangeFinding[] {
   const service = user.serviceName;
   const trees = mounts
@@ -116,6 +121,7 @@ function unseenWrites(
     }));
 }
 
+/** Warns if the service's data is on another node than the data of its group, whose tasks should share a node. */
 function apartFromGroup(
   view: View,
   user: DataUser,

@@ -40,7 +40,10 @@ import {
   withKeptVolumes,
 } from "../../../store/index.ts";
 
-/** Lets the files follow the service into this spec. */
+/**
+ * Stores the rows that give the service's anonymous volumes a name, so that tasks of this spec get their files. In such
+ * a row, `keptAt.from` lists the volumes that still have the files, until the next task moves them over.
+ */
 export function keepUnnamedVolumes(tx: Transaction, serviceId: string, spec: ServiceSpec): void {
   for (const row of rowsForChange(tx, serviceId, spec)) tx.put("volume", row);
 }
@@ -84,6 +87,7 @@ export function unnamedLosses(
   // Only the service itself takes over the files that are still in other volumes.
   const used = rows.filter((row) => after && mounted.includes(row.id));
   const pending = rows.filter((row) => !after && row.keptAt.from.length > 0).map((row) => row.id);
+  // These are the volumes whose files the next task will see. Any other written volume is a loss.
   const followed = new Set([...mounted, ...used.flatMap(({ keptAt }) => keptAt.from)]).difference(new Set(pending));
   const findings = new Map<string, ChangeFinding>();
   const loses = `${next?.annotations?.name ?? service} ${next ? "would start without" : "leaves behind"}`;
@@ -95,7 +99,7 @@ export function unnamedLosses(
   const replaced = startedTasksOf(view, id).filter(
     (task) => !after || replicasOf(after) === 0 || replacesAllTasks(taskSpecOf(view, task), after),
   );
-  // A task may still have the retained volumes of an earlier spec.
+  // First come the anonymous volumes that Skep retains under a name. A task may still have those of an earlier spec.
   const retained = [before, ...replaced.map((task) => taskSpecOf(view, task))].flatMap((spec) => keptMountsOf(spec));
   for (const { source, target } of retained.filter((mount) => !followed.has(mount.source))) {
     const volume = pending.includes(source) ? undefined : source;
@@ -107,6 +111,7 @@ export function unnamedLosses(
       next ? refusal(target, volume) : { service, text: `${loses} the files that it wrote at ${target}. ${place}` },
     );
   }
+  // Then come the other anonymous volumes, which end with their task. Directories such as /tmp do not count.
   for (const task of replaced) {
     const node = view.table("node").get(task.nodeId);
     for (const { path, name, isWritten } of unnamedVolumesOf(task)) {

@@ -29,6 +29,7 @@ export function nodesWriting(view: View, serviceId: string, id: string): readonl
   return [...nodeIds];
 }
 
+/** Maps each volume and directory that the service needs to `isOnlyCopy`. Later entries override earlier ones. */
 function namedBy(view: View, service: Service): ReadonlyMap<string, boolean> {
   const spec = specOf(view, service);
   const sources = dataUsesOf(spec).map(({ mount }) => mount.source);
@@ -44,6 +45,7 @@ function namedBy(view: View, service: Service): ReadonlyMap<string, boolean> {
     };
     for (const template of templates) named.set(expandSource(template, facts) ?? template, false);
   }
+  // These former anonymous volumes still have files that the service's next task will take over.
   for (const id of keptVolumesOf(view, spec).flatMap(({ keptAt }) => keptAt.from)) named.set(id, true);
   // A service that is scaled to 0 still needs the data of all its slots.
   for (const slot of tasks.length === 0 ? slotsWithData(view, service) : new Set(tasks.map(({ slot }) => slot))) {

@@ -66,7 +66,9 @@ import { volumeUsers } from "./users.ts";
 /** What the validator has found before the write of one service. */
 export interface DataValidation {
   readonly findings: readonly ChangeFinding[];
+  /** Whether new tasks may start beside the old ones, because those only read their directories. */
   readonly mayOverlap: boolean;
+  /** The directories that the nodes have searched for changes. True: the tasks only read the directory. */
   readonly searched: ReadonlyMap<string, boolean>;
 }
 
@@ -86,6 +88,7 @@ export function* validateDataInSteps(
   const added = after.filter((spec) => !earlierOf(spec) && dataUsesOf(spec).length > 0);
   const stack = cause === "deploy" ? stackOf(added[0]) : undefined;
   const removed = added.length > 0 && cause !== "rollback" ? leftDirectoriesOf(view, stack, added.map(nameOf)) : [];
+  // `kept` is the change with the anonymous volumes that Skep retains added to each spec, as if they were named.
   const withKept = (spec: ServiceSpec) => withKeptVolumes(view, spec);
   const kept = { ...change, before: before.map(withKept), after: after.map(withKept) };
   const earlierKept = Map.groupBy(kept.before, nameOf);
@@ -112,7 +115,10 @@ export function* validateDataInSteps(
   ];
 }
 
-/** A rollback after a failure only warns of these refusals, and a user can override them in that of a stack. */
+/**
+ * Softens these refusals for the rollback of a stack (`rollback`) or of one service (`return`). After a failed deploy
+ * or update they become warnings. Otherwise a user can override them, but only in the rollback of a stack.
+ */
 function yieldingToFailure(
   view: View,
   { cause, before }: DataChange,
@@ -157,9 +163,11 @@ export function validateMountedData(
   const conflicts = [undefined, ...links].flatMap((realPathOf) => newWriteConflictsOf(view, spec, before, realPathOf));
   const shared = conflicts.flatMap((conflict): ChangeFinding | readonly [] => {
     const { service: other, id, ids, target, hasHome, isSameService } = conflict;
-    // Facts decide that there is a finding. Two guesses spare a refusal: different programs may share files on purpose,
-    // and a user's own edit of settings looks like a task's write.
+    // Only a second instance of the same program is refused, because different programs may share files on purpose. A
+    // target that looks like configuration is not refused either: a user's own edit looks like a task's write.
     const wouldRefuse = isSameService && !bringsSettings(target);
+    // `ids[1]` is the other service's path. If nothing has changed there yet, that service may only be reading it,
+    // which its first task will show.
     const reader = hasHome ? undefined : facts?.possibleReaderOf(ids[1], other);
     if (reader && wouldRefuse) facts?.undecided.set(reader, id);
     if (!hasHome && (facts?.isOnlyRead(ids[1], other) ?? true)) return [];
@@ -187,7 +195,10 @@ export function validateMountedData(
   return [...shared, ...converted];
 }
 
-/** Refuses the service's own program on its data. A service without a task may get one at any time. */
+/**
+ * Refuses a one-off task that runs the service's default command, such as a second database server, on the service's
+ * data. That holds even while the service has no task, because it may get one at any time.
+ */
 export function validateRunData(
   spec: ServiceSpec,
   { argv, entrypoint, sharesData }: OneOffCommand,
@@ -260,7 +271,10 @@ function firstUses(view: View, spec: ServiceSpec, before: ServiceSpec | undefine
   });
 }
 
-/** Only a stored spec tells whether tasks are replaced. So an update has those findings from its own transaction. */
+/**
+ * Finds the files in anonymous volumes that a removal, a rename or a rollback would lose. An update is checked in its
+ * own transaction instead, because only the stored spec tells whether tasks are replaced.
+ */
 function unnamedLeft(view: View, { cause, before, after, staying }: DataChange): readonly ChangeFinding[] {
   const remaining = Map.groupBy([...after, ...staying], nameOf);
   const namesBefore = new Set(before.map(nameOf));
@@ -305,6 +319,7 @@ function newDirectories(view: View, { before, after, ends }: DataChange, facts: 
   const old = before.flatMap((spec) => writtenDataOf(spec)).map(({ id }) => id);
   return after.flatMap((spec) =>
     writtenDataOf(spec).flatMap(({ id, mount }) => {
+      // `end` is the part of the path that is the same in every checkout, such as `/data` for `./data`.
       const end = ends?.get(id);
       if (end === undefined || old.some((path) => path.endsWith(end)) || view.table("volume").get(id)?.convertedTo)
         return [];

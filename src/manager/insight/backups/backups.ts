@@ -41,6 +41,7 @@ export function listBackups(view: View, nowMs: number, names?: readonly string[]
   const settings = view.cluster?.backups;
   const State = settings === undefined ? "off" : settings.isSuspended ? "suspended" : "on";
   const plans = backupPlansOf(view);
+  // Data is listed if it has a backup or a schedule. On request, so is data in a pool, which has restore points.
   const isListed = ({ record, pattern, row }: BackupPlan) =>
     record.last || (settings && pattern) || (names && isInPool(row));
   const projects = names?.filter((name) => !plans.some(({ id }) => id === name));
@@ -86,6 +87,7 @@ function backupStatusOf(view: View, plan: BackupPlan, nowMs: number): BackupStat
   const cleanupFailure = record.forgetFailure || check?.pruneFailure;
   const test = check?.restoreTest;
   const stack = projectOf(view, plan);
+  // A `check` can exist before any check has run. `quarter` is the part of the data that was read last, or 0.
   const isChecked = check && (check.hasRun || check.quarter > 0 || check.failure !== "" || check.hasReadAll);
   return {
     Name: id,
@@ -127,12 +129,12 @@ function backupStatusOf(view: View, plan: BackupPlan, nowMs: number): BackupStat
   };
 }
 
-/** Describes a loss as a clause about the volume. */
 /** An image may replace its files in a volume when it is upgraded. Data that has shrunk is a loss with any image. */
 export function mayBeUpgrade({ beforeBytes, bytes, hasNewImage = false }: SuddenLoss): boolean {
   return hasNewImage && 2 * bytes >= beforeBytes;
 }
 
+/** Describes a loss as a clause about the volume. Data that kept half its size has had its files replaced. */
 export function suddenLossText(loss: SuddenLoss): string {
   const { beforeBytes, bytes, isDump } = loss;
   if (mayBeUpgrade(loss))
@@ -148,6 +150,7 @@ function stateOf(plan: BackupPlan, nowMs: number): BackupStatus["State"] {
   if (hasUnconfirmedData(plan)) return "unconfirmed";
   if (record.check?.failure || record.check?.restoreTest?.failure) return "check failed";
   if (record.last === undefined) return "none";
+  // `kept`: backups exist, but no further ones are scheduled.
   return pattern ? "ok" : "kept";
 }
 

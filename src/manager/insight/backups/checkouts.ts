@@ -15,15 +15,18 @@ import { compareNatural } from "../names.ts";
 
 export function unsavedPaths(view: View, plans: readonly BackupPlan[]): readonly UnsavedPath[] {
   const isOn = savesCheckouts(view.cluster);
+  // A *checkout* is a project's directory on a node. `others` are the mounts that its backup is not meant to hold.
   const others = checkoutsOf(view).flatMap(({ others, surplus }) =>
     others.map((each) => [each, reasonOf(each, isOn, surplus.includes(each))] as const),
   );
+  // These paths are meant to be in a backup. Each gets a reason if the backup left it out, or none has succeeded.
   const left = plans.flatMap(({ checkout, record, blocker }) =>
     (checkout?.paths ?? []).map((each) => {
       const why = record.last ? undefined : (blocker?.text ?? (record.failure && "every backup has failed so far"));
       return [each, record.last?.paths?.left[each.path] ?? why] as const;
     }),
   );
+  // A path that tasks write is reported as unsaved data instead.
   const whole = [...others, ...left].flatMap(([{ path, writers, services, isInProject, isDeclined }, Reason]) =>
     writers.length > 0 || !Reason
       ? []

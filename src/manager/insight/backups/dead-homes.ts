@@ -59,7 +59,10 @@ function standbyNodeOf(view: View, id: string): Node | undefined {
   return node?.status?.state === NodeState.DOWN ? undefined : node;
 }
 
-/** The ID of the problem that speaks for this one. */
+/**
+ * The ID of the merged problem that covers this one: `volume-lost` for the dead node's first restorable volume.
+ * Undefined: this problem is reported by itself.
+ */
 export function summaryOf(kind: string, object: ProblemObject, swarm: SwarmFacts): string | undefined {
   if (!consequences.has(kind)) return undefined;
   const volume = object.Type === "service" ? awaitedVolume(object.ID, swarm) : object.ID;

@@ -81,6 +81,7 @@ export function unsavedOfService(view: View, service: Service): readonly Unsaved
     reason: "it is an anonymous volume",
     remedies: [`mount a named volume at ${name}`],
   }));
+  // These volumes are still empty: the files are in the former anonymous volumes `from`, until a task moves them.
   const awaited = keptVolumesOf(view, spec)
     .filter(({ keptAt }) => keptAt.from.length > 0)
     .map(({ id, keptAt }) => ({
@@ -100,7 +101,10 @@ export function isAccepted(view: View, spec: ServiceSpec, { name, target }: Unsa
   return mayBeSettings(target) && view.table("mountedFolder").get(name)?.isOnlyRead === true;
 }
 
-/** A user's own edit of such a file looks like a task's write. So a change gives a warning, and fails no `backup run`. */
+/**
+ * Whether a bind mount looks like configuration, such as `nginx.conf`. A user's own edit of such a file looks like a
+ * task's write. So a change gives a warning, and fails no `backup run`.
+ */
 export function seemsSettings({ name, target }: Pick<Unsaved, "name" | "target">): boolean {
   return isBindDirectory(name) && bringsSettings(target);
 }
@@ -120,6 +124,7 @@ function unsavedUse(view: View, service: Service, { id, mount, place }: DataUse)
   const placed = [...view.table("task").by("service", service.id)].filter((task) => isWanted(task) && isOnNode(task));
   const pin = isGlobal(spec) || asksForOneHome(spec) ? [] : [oneHomeRemedy(spec)];
   if (isBindDirectory(id) && !home) {
+    // The backup of a parent directory includes this one, if all tasks run on that parent's home.
     const isAbove = (row: Volume | undefined) => row?.home && placed.every(({ nodeId }) => nodeId === row.home);
     if (withParents(id).some((parent) => isAbove(view.table("volume").get(parent)))) return undefined;
     const remedies = mountsOneFile(view, spec, id)
@@ -132,11 +137,12 @@ function unsavedUse(view: View, service: Service, { id, mount, place }: DataUse)
   // The placement of the first task gives a local volume its home.
   if (!home && data?.isOnlyCopy) return placed.length > 0 ? because("it has no home node") : undefined;
   if (!home) return because("it has no home node: each node has its own copy", ...pin);
+  // Replicas that share the volume's name write separate copies if they run on other nodes than the home.
   const isElsewhere = !data?.isOwn && placed.some(({ nodeId }) => nodeId !== home);
   return isElsewhere ? because("only the copy on its home node is backed up", ...pin) : undefined;
 }
 
-/** Why no backup has the data. A volume that has a backup and is only late is a problem, and not listed here. */
+/** Why no backup has the data of a volume with a home. An overdue backup is reported as a problem, and not here. */
 function reasonOf({ id, labels, record, row, blocker, savedAs = id }: BackupPlan): string | undefined {
   if (row?.copy?.isAbsent) return undefined;
   if (savedAs !== id) return `its label ${backupReplicas.name} says that ${savedAs} has the same data`;

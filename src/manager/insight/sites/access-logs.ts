@@ -17,7 +17,7 @@ import type { View } from "../../../store/index.ts";
 const timeoutMs = 3_000;
 /** With a filter, a node also reads its retained requests. */
 const searchTimeoutMs = 15_000;
-/** A node has one gap for each cause. */
+/** The most gaps, or notes on missing lines, taken from one node. It reports one for each cause. */
 const gapsMax = 10;
 /** What one node, and all nodes together, send for one request. */
 const bytesMax = { node: 1_000_000, all: 16_000_000 };
@@ -41,6 +41,7 @@ export class AccessLogs {
     // Only the first request of a client reads the retained lines. They outlive a proxy, so any node may have some.
     const isFirstSearch = filter !== undefined && cursor === "";
     const nodes = isFirstSearch ? [...this.#view.table("node").all()].filter(wasUpAfter(filter.sinceMs)) : serving;
+    // A cursor looks like `k3j9x0ab-1z.p7q2m4cd-a0`: for each node, the start of its id and a position in base 36.
     const known = [...cursor.matchAll(/(\w{1,8})-(\w{1,10})/g)];
     const positions = new Map(known.map(([, key, at = ""]) => [key, Number.parseInt(at, 36) || 0]));
     const share = Math.floor(Math.min(bytesMax.node, bytesMax.all / nodes.length));
@@ -62,6 +63,7 @@ export class AccessLogs {
       isCut ||= answer.isCut;
       const lines = answer.lines.slice(0, tail);
       entries.push(...lines.flatMap((line) => entryOf(line, Node, services) ?? []));
+      // A gap that ends at `untilMs` matters only if the services and the node could have had requests before then.
       const existedMs = Math.max(createdMs, millis(node.meta?.createdAt)) + firstSessionMs;
       // A node that has never run a proxy has no beginning to report.
       const hasServed = answer.hasServed || lines.length > 0 || serving.some(({ id }) => id === node.id);

@@ -23,6 +23,10 @@ import { closedRouteOf, idleHttpLabelText } from "../sites/notes.ts";
 import { dataStartOf, startProgressOf } from "../slow-starts.ts";
 import { unconfirmedWarnings } from "../unconfirmed.ts";
 
+/**
+ * The progress of a service's deploy, with the warnings to show beside it. `nested` are the anonymous volumes below a
+ * named mount, which hide files from that mount. A closed port or a start that is overdue fails the deploy.
+ */
 export function convergenceWithWarnings(view: View, service: Service, nowMs: number): Convergence {
   const convergence = convergenceOf(view, service, nowMs);
   const closed = closedRouteOf(view, service, nowMs);
@@ -64,7 +68,10 @@ export function anonymousPlanWarnings(before: View, draft: View, service: Servic
   return anonymousVolumesOf(before, service, specOf(draft, service)).nested.map(nestedWarning);
 }
 
-/** The notes on anonymous volumes. One below a volume with a row is that volume's problem instead. */
+/**
+ * The notes on anonymous volumes. One that is mounted below a volume with a row gets no note, because that volume
+ * reports it as a problem.
+ */
 export function anonymousNotes(view: View, service: Service): readonly Note[] {
   const spec = specOf(view, service);
   const { nested, others } = anonymousVolumesOf(view, service);

@@ -28,10 +28,7 @@ import { compareNatural, hostname, slotName } from "../names.ts";
 import type { TaskToPlace } from "../trial.ts";
 import { volumesListedMax } from "./data.ts";
 
-/**
- * Each trial of a move ranks every node. The volumes of further slots count as waiting.
- * The most moves that one plan simulates; further volumes appear as waiting.
- */
+/** The most moves that one plan simulates, because each ranks every node. Further volumes appear as waiting. */
 const movesTriedMax = 100;
 const worstFirst: readonly DataStep["Effect"][] = [
   "left behind",
@@ -45,7 +42,7 @@ const worstFirst: readonly DataStep["Effect"][] = [
 
 type BlockedMoves = Map<string, ReturnType<typeof plannedMove>>;
 
-/** The services of a stack's plan share its draft. */
+/** Keyed by the *draft*: the transaction, never committed, in which all services of a plan simulate their changes. */
 const blockedByPlan = new WeakMap<Transaction, BlockedMoves>();
 
 /** One for each plan. */
@@ -90,6 +87,7 @@ export class DataPlanner {
       if (to === undefined) {
         if (!known) for (const { id } of movesWith(this.#draft, volume)) this.#blocked.set(id, move);
         this.#note("cannot move", volume, slotName(this.#draft, service.name, task), { Reason: blocker });
+        // A placed task stays with its data, so it is not replaced. One without a node can be.
         return task.nodeId === "";
       }
       for (const each of group.volumes) {
@@ -130,7 +128,9 @@ export class DataPlanner {
       if (task.slot > 0 && hasLocalMounts(task.spec)) this.#placed(task, nodeIds.get(task.taskId));
   }
 
-  /** Notes the data that these tasks have, and that no task with `spec` names. Undefined: their slots go. */
+  /**
+   * Notes the data that these tasks have, and that the new `spec` does not mount. Without one, their slots are removed.
+   */
   dropped(service: Service, tasks: readonly Task[], spec: ServiceSpec | undefined): void {
     const view = this.#draft;
     for (const task of tasks) {
@@ -161,7 +161,10 @@ export class DataPlanner {
     }
   }
 
-  /** A written directory of a checkout may have no home, and its task then starts on any clone. */
+  /**
+   * Notes the files that a task leaves behind in a project's directory without a home. Such a task may start on any
+   * node that has a clone of the project.
+   */
   #noteUnhomed(id: string, Task: string, nodeId: string): void {
     const view = this.#draft;
     const replicas = isBindDirectory(id) && view.table("replicaCopies").get(id);

@@ -96,6 +96,7 @@ export const serviceDataKinds = {
       const isStarting = running === 0 && (waiting.length > 0 || awaitsTask);
       if (!areBackupsOn(view) || isStarting) return undefined;
       const isNew = tasks.every((task) => isWanted(task) && Math.abs(nowMs - statusAtMs(task)) < firstSearchMs);
+      // A new mount that looks like configuration is not reported until the leader can know whether tasks write it.
       const isUnsearched = (name: string, target: string): boolean =>
         isNew && running > 0 && mayBeSettings(target) && view.table("mountedFolder").get(name) !== undefined;
       return unsavedOfService(view, service)
@@ -207,7 +208,8 @@ function splitTreeReports(view: View, { service, spec }: Subject): readonly Prob
 
 /** The nodes that have a copy of the data. */
 function nodesWithCopies(view: View, service: Service, data: LocalData): readonly string[] {
-  // A directory without a home may be on a network file system, and so is pinned data without a home.
+  // Data without a home may be on a network file system, where all nodes see the same files. So a volume that is pinned
+  // or binds a directory has no copies, and a directory counts only where a task found it on a local disk.
   const { id, directory, isOnlyCopy } = data;
   const home = view.table("volume").get(id)?.home;
   if (home) return [...new Set([home, ...nodesWriting(view, service.id, id)])];

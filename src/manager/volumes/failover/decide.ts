@@ -32,6 +32,10 @@ export interface Contact {
   readonly silentMs: number;
 }
 
+/**
+ * The *home* has the data, and may write it only while its lease is renewed. The *witness* is the node with the standby
+ * copy. Both the witness and the leader renew the lease.
+ */
 export interface Facts {
   /** The label asks for a failover, and the swarm and the standby allow one. */
   readonly isWanted: boolean;
@@ -42,10 +46,15 @@ export interface Facts {
   readonly canTakeOver: () => boolean;
   /** Since the standby last equalled its home. Undefined: unknown. */
   readonly standbyAgeMs: number | undefined;
-  /** A cycle has succeeded since the tasks stopped for the host's shutdown. */
+  /** The standby has received a copy since the tasks stopped for the host's shutdown. */
   readonly isSaved: boolean;
 }
 
+/**
+ * `drop` removes the lease, and `offer` issues a new one. `confirm` makes it HELD, and `suspend` takes it back to
+ * OFFERED, where no failover can happen. `lastCycle` sends the last writes of a home that shuts down. `promote` makes
+ * the standby the home. Undefined: there is nothing to do.
+ */
 export type Step = "drop" | "offer" | "confirm" | "suspend" | "lastCycle" | "revoke" | "promote" | undefined;
 
 export function nextStep(row: Standby, facts: Facts): Step {
@@ -59,7 +68,9 @@ export function nextStep(row: Standby, facts: Facts): Step {
   return lease.state === LeaseState.HELD && mayRevoke(lease, facts) ? "revoke" : undefined;
 }
 
-/** What is wrong with a lease, in words that follow the name of its data. Undefined: the home has not said. */
+/**
+ * What is wrong with a lease, in words that follow the name of its data. Empty: nothing. Undefined: the home is silent.
+ */
 export function leaseFault({ id, lease }: Standby, { home, witness }: Facts): string | undefined {
   const report = recent(home);
   if (report === undefined) return undefined;
@@ -75,7 +86,10 @@ function recent({ report, silentMs }: Contact): LeaseReport | undefined {
   return silentMs < silenceMs ? report : undefined;
 }
 
-/** FO1 and FO5. */
+/**
+ * A lease is HELD only while the home reports that it enforces it, and not while a shutdown has left writes that the
+ * standby lacks (FO1 and FO5).
+ */
 function stepForLiveHome({ key, state }: Lease, { holds, shutdown }: LeaseReport, isSaved: boolean): Step {
   const isEnforced = holds.some((hold) => hold.key === key);
   const lacksLastWrites = (shutdown === Shutdown.STOPPING || shutdown === Shutdown.STOPPED) && !isSaved;
@@ -88,11 +102,15 @@ function stepForLiveHome({ key, state }: Lease, { holds, shutdown }: LeaseReport
 function mayRevoke({ key }: Lease, { home, witness, standbyAgeMs = Infinity, canTakeOver }: Facts): boolean {
   const witnessed = recent(witness)?.witnessed.find((each) => each.key === key);
   const silentMs = Math.min(home.silentMs, witnessed?.silentMs ?? 0);
+  // This is how far the standby was behind when the home fell silent, and so what a failover would lose.
   const lagMs = standbyAgeMs - silentMs;
   return silentMs >= silenceMs && lagMs <= standbyLagMaxMs && canTakeOver();
 }
 
-/** FO2. Each of the leader's renewals has counted from a report of the home. */
+/**
+ * Whether the home must have frozen its writes (FO2). Each of the leader's renewals counts from a report of the home,
+ * so the home's silence bounds those. `revokedMs` is the time since the witness's last renewal.
+ */
 function hasSurelyExpired({ key }: Lease, { home, witness, isHomeDown }: Facts): boolean {
   const { revokedMs = 0 } = recent(witness)?.witnessed.find((each) => each.key === key) ?? {};
   return home.silentMs >= leaseWaitMs && revokedMs >= leaseWaitMs && isHomeDown;

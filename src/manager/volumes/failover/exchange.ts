@@ -20,13 +20,14 @@ export interface ExchangeModules {
   readonly readIndex: () => Promise<unknown>;
 }
 
+/** An *order* lists and renews the failover leases that the node holds, or witnesses as a standby. */
 export class Exchange {
   /** The keys of the leases whose standbys have the last writes of the node's present shutdown. */
   readonly saved = new Set<string>();
   readonly #nodeId: string;
   readonly #modules: ExchangeModules;
   #report: LeaseReport | undefined;
-  /** Monotonic. An earlier leader has renewed nothing from a later time than this leader's start. */
+  /** The monotonic time of the last report. It starts at this leader's start, since no earlier leader renewed later. */
   #heardMs: number;
 
   constructor(nodeId: string, modules: ExchangeModules) {
@@ -55,7 +56,10 @@ export class Exchange {
     }
   }
 
-  /** The quorum is confirmed after the report whose nonce the order uses. Undefined: the node or the quorum is silent. */
+  /**
+   * Sends one order. Its renewals count from the report `last`, so the quorum must confirm this leader after that
+   * report: a deposed leader then renews nothing. Undefined: the node or the quorum is silent.
+   */
   async #exchange(last: LeaseReport | undefined, signal: AbortSignal): Promise<LeaseReport | undefined> {
     const { store, calls, readIndex } = this.#modules;
     const [confirmed] = await Promise.allSettled([readIndex()]);

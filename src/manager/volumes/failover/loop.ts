@@ -34,6 +34,10 @@ interface Modules extends WriterModules, Omit<ExchangeModules, "store">, Pick<En
   readonly standbys: Pick<StandbyLoop, "cycleNow" | "currentAtMs">;
 }
 
+/**
+ * Runs automatic failover. A pool's home may write only while its *lease* is renewed, so that its standby, which is the
+ * lease's *witness*, can safely take over once the lease has expired.
+ */
 export class FailoverLoop extends LeaderLoop<Modules> {
   readonly tables = ["service", "volume", "node", "standby"] as const;
   /** By the id of the node. */
@@ -55,6 +59,7 @@ export class FailoverLoop extends LeaderLoop<Modules> {
     this.#reconcileExchanges();
     for (const [id, atMs] of this.#retries) if (atMs <= clock.monotonic()) this.#retries.delete(id);
     for (const row of store.table("standby").all()) {
+      // The wish says whether the labels ask for a failover and the swarm allows one, or else what is in the way.
       const wish = wishFor(store, row);
       const facts = this.#factsOf(row, wish.isWanted);
       const step = nextStep(row, facts);
@@ -136,6 +141,7 @@ export class FailoverLoop extends LeaderLoop<Modules> {
     });
   }
 
+  /** Sends the last writes of a home that is shutting down to its standby. */
   async #lastCycle({ id, home, lease }: Standby, signal: AbortSignal): Promise<void> {
     await this.modules.standbys.cycleNow(id, signal);
     if (lease) this.#exchanges.get(home)?.saved.add(lease.key);

@@ -36,6 +36,7 @@ export function runningSlots({ users, home }: Group): readonly MovedSlot[] {
 export function evaluateArrival(view: View, volume: Volume, arrival: VolumeArrival, nowMs: number): ArrivalDecision {
   const isUp = (id: string): boolean =>
     (view.table("node").get(id)?.status?.state ?? NodeState.DOWN) !== NodeState.DOWN;
+  // The watch also ends if the volume has moved on, or if a node is down, since no move back is possible then.
   if (arrival.move?.to !== volume.home || !isUp(volume.home) || !isUp(arrival.from)) return { kind: "over" };
   const decisions = arrival.move.running.map((slot) =>
     evaluateSlot(view, slot, { ...arrival, home: volume.home, nowMs }),

@@ -20,6 +20,7 @@ export function directoriesOf({ volumes }: Pick<Group, "volumes">): readonly Vol
 
 /** Leaves out the directories that are copied as a part of another one. */
 export function outermost(volumes: readonly Volume[]): readonly Volume[] {
+  // Two spellings of one path, such as `/a` and `/a/`, contain each other. The one that sorts first stays.
   const covers = (outer: string, inner: string) => isWithin(inner, outer) && (!isWithin(outer, inner) || outer < inner);
   return volumes.filter(({ id }) => !volumes.some((other) => covers(other.id, id)));
 }
@@ -42,6 +43,7 @@ export function oddPathBlocker(group: Pick<Group, "volumes">): string | undefine
 /** `mounted`: what the home has at each path that the group mounts. */
 export function sourceDirectoryBlocker(own: VolumeCopy, mounted: readonly VolumeCopy[]): string | undefined {
   if (own.submount) return mountPointText(own);
+  // A symlink is involved if one path lies inside the other only as written, or only once both are resolved.
   const alias = mounted.find(
     (other) => isWithin(other.name, own.name) !== isWithin(realPathOf(other), realPathOf(own)),
   );
@@ -56,6 +58,7 @@ export function targetDirectoryBlocker(row: Volume, nodeId: string, found: Volum
   if (found === undefined) return undefined;
   if (found.submount) return mountPointText(found);
   const isOldCopy = row.oldCopies.some((each) => each.nodeId === nodeId && !each.isSetAside);
+  // The move may replace an empty directory, unchanged project files (`laid`), or a copy that an earlier move left.
   if (!found.isFile && (isBlankDirectory(found) || found.laid?.isUnchanged || isOldCopy)) return undefined;
   return `it already has files at ${row.id}: rename them there first`;
 }

@@ -39,6 +39,7 @@ export function dueMoves(view: View, service: Service, nowMs: number): DueMoves 
     const [volume] = volumesToMove(view, spec, { serviceId: service.id, slot });
     if (volume !== undefined) leaving.add(volume);
   }
+  // Nothing moves while another slot is moving or starting, so that the members of a cluster go down one at a time.
   const isBusy = isStarting || [...leaving].some(({ move }) => move !== undefined);
   const ready = isBusy
     ? []
@@ -58,8 +59,9 @@ export function isBeforeUpdate({ failure }: Volume, service: Service): boolean {
 
 function mayTry(volume: Volume, service: Service, nowMs: number): boolean {
   const { failure } = volume;
+  // No backoff applies if no target was found (an empty `to`), if a user asked for that move, or after a new update.
   if (failure === undefined || failure.to === "" || failure.isRequested || isBeforeUpdate(volume, service)) return true;
-  // Another node may have what the last one lacked.
+  // A count of 0 means that the targets were only unfit, and nothing was copied. Another node can be tried at once.
   if (failure.count === 0) return true;
   const waitMs = exponentialMs({ firstMs: retryFirstMs, maxMs: retryMaxMs }, failure.count);
   return Math.abs(nowMs - millis(failure.at)) >= waitMs;

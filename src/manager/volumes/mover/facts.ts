@@ -94,6 +94,7 @@ export function sourceBlocker(view: View, group: Group, facts: MoveFacts): strin
     if (reason) return reason;
     if (copy && Object.keys(copy.options).length > 0)
       return `volume ${id} has driver options, and Skep copies only plain local volumes`;
+    // A mark is a random identifier that tells a volume from a later one with the same name.
     if (known?.state === HomeCopyState.PRESENT && known.mark && copy?.mark !== undefined && copy.mark !== known.mark)
       return `${dataName(id)} was replaced on ${name} by a different one with the same name`;
   }
@@ -116,18 +117,22 @@ export function targetBlocker(view: View, group: Group, nodeId: string, facts: M
     const reason = targetDirectoryBlocker(row, nodeId, copyOn(target, row.id));
     if (reason) return reason;
   }
+  // The tasks' other bind mounts are not copied, so the target must have them already, or be able to make them.
   for (const { id, isOwn, isWritten } of mountedDirectoriesOf(group)) {
     const own = copyOn(source, id);
     const theirs = copyOn(target, id);
     if (own === undefined || directories.some((row) => isWithin(id, row.id))) continue;
+    // If the tasks read this path out of a directory that stays on the home, the target needs files of its own there.
     const isInTree = group.users.some(({ readParents }) => readParents?.some((parent) => isWithin(id, parent)));
     if (isInTree && theirs?.isEmpty !== false) return `it has no copy of the files in ${id}`;
     const isSynced = group.users.some(({ spec }) => syncsFilesTo(spec, id));
-    // The target gets unmodified project files from the managers.
+    // `laid` describes the project files that a deploy has synced there. The target gets them from the managers, if
+    // they are unmodified.
     if ((own.laid?.isUnchanged || own.laid?.isUnchangedApart) && isSynced) continue;
     if (own.laid?.isUnchanged && group.users.some(({ spec }) => syncsTreeOf(spec, id))) continue;
     // The node has created this parent only to hold the mounts, and the target will do the same.
     if (own.laid && !isSynced && !isWritten && directories.some((row) => isWithin(row.id, id))) continue;
+    // Every mount of the path lets the engine create it, which loses nothing if it is empty on the home too.
     const isCreated = mountedDirectoriesOf(group).every((each) => each.id !== id || each.directory !== undefined);
     if (theirs === undefined && !(isCreated && own.isEmpty))
       return `it does not have the bind mount source ${id}${remedyFor(view, id)}`;

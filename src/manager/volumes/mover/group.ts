@@ -49,7 +49,7 @@ export interface VolumeConsumer {
   readonly slot: number;
   /** The ids of the data that binds it to a node, with the data that an older task of the slot still has. */
   readonly ids: ReadonlySet<string>;
-  /** The directories among them of which it only reads children. */
+  /** The directories among `ids` that the slot does not mount itself: it only reads paths inside them. */
   readonly readParents?: readonly string[];
   /** Undefined: the slot needs no node now, as in a finished job. */
   readonly task: Task | undefined;
@@ -85,7 +85,8 @@ function sharedGroupOf(asked: View, first: Volume): Group {
   const known = byVolume.get(first);
   if (known) return known;
   const group = findGroup(view, first);
-  // A reader and a directory without files tie in one direction only.
+  // The group is cached for all members only if each would find the same one. That fails with a slot that only reads
+  // inside a directory, or with a directory without files: they follow the others, but do not pull them along.
   const isMutual =
     view.table("volume").get(first.id) === first &&
     group.users.every(({ readParents = [] }) => readParents.length === 0) &&
@@ -95,6 +96,7 @@ function sharedGroupOf(asked: View, first: Volume): Group {
 }
 
 function findGroup(view: View, first: Volume): Group {
+  // Adds the directories with homes above and below the slot's bind mounts, since the slot needs their files too.
   const withNested = (consumer: VolumeConsumer): VolumeConsumer => {
     const { service, spec, slot, task, ids } = consumer;
     const user = dataUserForSpec(view, { serviceId: service.id, slot }, spec);
@@ -109,6 +111,7 @@ function findGroup(view: View, first: Volume): Group {
   /** The members of a group mostly have the same set of ids, so each set is listed and followed once. */
   const usersOfSet = new Map<ReadonlySet<string>, VolumeConsumer[]>();
   const setsById = new Map<string, ReadonlySet<string>[]>();
+  // Indexes the slots of a service by the data that they use.
   const learn = ({ service }: { readonly service: Service }): void => {
     if (known.has(service.id)) return;
     known.add(service.id);
@@ -120,6 +123,7 @@ function findGroup(view: View, first: Volume): Group {
   const volumes = new Map([[first.id, first]]);
   const followed = new Set<ReadonlySet<string>>();
   const isDrained = view.table("node").get(first.home)?.spec?.availability === NodeAvailability.DRAIN;
+  // The loop also visits the volumes that it adds, so it ends when the group is complete.
   for (const id of volumes.keys()) {
     for (const row of isBindDirectory(id) ? homesInTree(view, id) : [])
       if (row.home === first.home) volumes.set(row.id, row);
@@ -146,7 +150,10 @@ function poolMatesOf(view: View, row: Volume | undefined): readonly Volume[] {
   return rows.filter(({ home }) => home === row?.home);
 }
 
-/** A reader follows a directory, but takes it along only if a user has asked to move directories, or the data is lost. */
+/**
+ * The volumes that must move with this slot. A directory in which the slot only reads is included only if a user has
+ * asked to move directories, if the data is lost, or if it is already part of the same move.
+ */
 function tiedVolumesOf(view: View, { ids, readParents }: VolumeConsumer, first: Volume): readonly Volume[] {
   const home = view.table("node").get(first.home);
   const isLost = home === undefined || home.status?.state === NodeState.DOWN || isCopyLost(first);

@@ -49,13 +49,14 @@ export class Move {
   readonly from: string;
   readonly #move: VolumeMove;
   readonly #names: readonly string[];
-  /** Without the directories inside another one. */
+  /** The names that are copied. A directory inside another one is left out, because it travels with that one. */
   readonly #copied: readonly string[];
   readonly #modules: MoveModules;
   readonly #signal: AbortSignal;
   /** Ends the copying, but not the writes and the cleaning up that follow. */
   readonly #copying: AbortController;
   readonly #progress = new Map<string, CopyProgress>();
+  /** The volumes whose finished copy already has the volume's name on the target, which is called *installing* it. */
   readonly #installed = new Set<string>();
   /** The named volumes of which the target may have a copy before the last pass. */
   #present: ReadonlySet<string> = new Set();
@@ -179,6 +180,7 @@ export class Move {
     }
     await waitForTasksStopped(store, clock, { moveId: this.#move.id, home: this.from }, this.#copying.signal);
     await this.#retrying(() => this.#checkSource());
+    // The last pass is skipped only when the data moves back to a former home whose copy is still identical.
     if (this.#standby || !(await this.#isUnchangedReturn())) await this.#pass(true);
   }
 
@@ -215,7 +217,10 @@ export class Move {
     }
   }
 
-  /** Refuses a source that is a later volume of the same name, because the new home takes what arrives for the data. */
+  /**
+   * Refuses a source that was deleted and recreated under the same name, which its *mark*, a random identifier, shows.
+   * The new home would take whatever arrives for the real data.
+   */
   async #checkSource(): Promise<void> {
     const { store, volumes } = this.#modules;
     const marked = volumesOfMove(store, this.#move.id).filter((row) => row.copy?.mark && !mayStartEmpty(row));
@@ -319,6 +324,7 @@ export class Move {
       if (this.#promoted) recordPromotion(tx, this.#promoted);
       return "moved";
     }
+    // A move back has the original move's failure in `undoes`, and is reported as a part of that failure.
     const { undoes } = move;
     const isTargetUnfit = this.#isPreparing && !move.isRequested;
     const failed = undoes
@@ -338,6 +344,7 @@ export class Move {
     if (first === undefined || volumes.length < this.#names.length) return false;
     if (volumes.some(({ home }) => home !== this.from)) return false;
     if (this.#move.isRequested || first.move?.phase === MovePhase.SWITCHING) return true;
+    // While the source is down, the move stays needed, so that it resumes or is recorded as failed.
     if (this.#lostNode(view, [this.from]) !== undefined) return true;
     return mustLeave(view, first) && consentBlocker(view, { home: this.from, volumes }) === undefined;
   }

@@ -75,7 +75,7 @@ export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
   readonly #withVolumes = new Set<string>();
   /** The services to check. A service stays here while one of its volumes must leave. */
   readonly #due = new Set<string>();
-  /** The volumes with a move, an arrival, a failure or a copy to set aside. */
+  /** The volumes with a move, a failure, a copy to set aside, or an *arrival*: tasks yet to run on the new home. */
   readonly #withMoveOrFailure = new Set<string>();
   readonly #moves = this.newJobs<Move>(jobsMax);
   readonly #questions = this.newJobs(jobsMax);
@@ -165,6 +165,7 @@ export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
     if (this.#hasWork) return recheckMs;
   }
 
+  /** Rows for the directories without a home that would have to move together with this one. */
   async #unhomedInGroupOf(path: string): Promise<readonly Volume[]> {
     const { store, volumes } = this.modules;
     const rows = await findUnhomedDirectories(store, volumes, store.table("task").all(), path);
@@ -207,6 +208,9 @@ export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
     if (isUnsettled(volume)) this.#withMoveOrFailure.add(volume.id);
   }
 
+  /**
+   * Takes two rounds to begin a move: the first asks the nodes in the background, and the next uses their responses.
+   */
   async #reconcileService(serviceId: string): Promise<void> {
     const { store, writer, clock } = this.modules;
     const service = store.table("service").get(serviceId);
@@ -260,10 +264,12 @@ export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
     else if (move === undefined && volume.arrival) await this.#followArrival(volume);
     else if (move === undefined) await this.#forgetFailure(volume);
     else if (move.to !== volume.home) this.#run(move, signal);
-    // The request that quiesced the volume has ended, or went to an earlier leader.
+    // A move to the home itself only keeps the tasks stopped for a backup or a restore. It is dropped once that request
+    // has ended, or if it went to an earlier leader.
     else if (!this.#quiesces.has(move.id)) await writer.update((tx) => dropMove(tx, move.id));
   }
 
+  /** Renames the directory that a move has left on another node, so that nobody takes it for the current data. */
   async #setOldCopyAside(volume: Volume, signal: AbortSignal): Promise<void> {
     const { store, writer, clock, copier } = this.modules;
     const { id } = volume;

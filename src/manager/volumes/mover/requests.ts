@@ -44,6 +44,7 @@ export function requestMove(tx: Transaction, request: MoveRequest): string {
   if (directory && !request.mayMoveDirectories)
     throw permissionDenied(`moving the directory ${directory.id} needs the role admin`, "needs-role-admin");
   const busy = group.volumes.find(({ move }) => move !== undefined);
+  // Naming a directory is consent to move it. One that only comes along with a named volume needs separate consent.
   const unasked = directory?.id === volume.id ? undefined : consentBlocker(tx, group);
   const blocker = (busy && busyText(tx, busy)) ?? unasked ?? blockerTo(tx, group, node);
   if (blocker !== undefined) throw cannotMoveError(volume, blocker);

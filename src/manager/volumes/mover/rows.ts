@@ -19,6 +19,7 @@ import { asideSuffix } from "./old-copies.ts";
 const messageMax = 1_000;
 const triedMax = 32;
 
+/** The fields of a new move that has stopped no task yet, and is not the way back of another move. */
 export const plainMove = { running: [], undoes: undefined } as const;
 
 export function volumesOfMove(view: View, moveId: string): readonly Volume[] {
@@ -60,6 +61,7 @@ export function finishMove(tx: Transaction, moveId: string, to: string, at: Wall
   for (const volume of volumes) {
     const { move, home: from } = volume;
     const suffix = directories.includes(volume) ? asideSuffix(millis(at), moveId) : undefined;
+    // An *arrival* watches whether the tasks that ran before the move start on the new home. If not, the data returns.
     const arrival = move?.running.length ? { move, from, at } : undefined;
     const failure = move?.undoes ?? (arrival && volume.failure);
     const copy = { state: HomeCopyState.PRESENT, mark: "" };
@@ -127,6 +129,7 @@ export function failureOf({ failure: earlier }: Volume, { move, message, at, isT
   const { id, to, isRequested } = move;
   const others = earlier?.tried.filter((nodeId) => nodeId !== to) ?? [];
   const tried = to === "" ? others : [...others, to].slice(-triedMax);
+  // `count` drives the backoff. It does not grow if there was no target, or the first time that a target is unfit.
   const isFirstRefusal = isTargetUnfit && !earlier?.tried.includes(to) && tried.length < triedMax;
   const count = (earlier?.count ?? 0) + Number(to !== "" && !isFirstRefusal);
   return { id, to, isRequested, message: truncate(message, messageMax), at, count, tried };

@@ -83,6 +83,7 @@ function groupBlocker(view: View, { home, volumes, users }: Group): string | und
     return `the files of ${service} at ${path} are only moved into it when a new task starts: 'skep service update --force ${service}' starts one`;
   const [nested] = users.flatMap(({ service, spec }) => anonymousVolumesOf(view, service, spec).nested);
   if (nested) return `${nestedText(nested)} ('skep service explain ${nested.service}' suggests a fix)`;
+  // Slot 0 stands for a global service.
   const everywhere = users.find(({ slot, task }) => slot === 0 && task !== undefined);
   return everywhere && `the global service ${everywhere.service.name} uses a volume of that name on each node`;
 }
@@ -111,7 +112,10 @@ export function nodeBlocker(view: View, group: Group, node: Node): string | unde
   return undefined;
 }
 
-/** The slots that run on the home, and those that own the data. Another slot that waits may wait on the next home, too. */
+/**
+ * The slots that need capacity on the target: those that run on the home, and those of the service that owns the data.
+ * Any other slot that is waiting may as well wait after the move.
+ */
 export function needingRoom({ users, home, volumes }: Group): readonly VolumeConsumer[] {
   return users.filter(
     ({ service, slot, task }) =>
@@ -141,6 +145,7 @@ export function rankedNodes(view: View, { home, volumes, users }: Group): readon
   for (const { move } of movingVolumes(view)) if (move) arriving.set(move.to, (arriving.get(move.to) ?? 0) + 1);
   const source = view.table("node").get(home);
   const standby = standbyOfAll(view, volumes);
+  // Scores are compared entry by entry, and the lower one wins.
   const scoreOf = (node: Node): readonly number[] => {
     const { id } = node;
     const tasks = [...view.table("task").by("node", id)].filter(isLive);

@@ -55,7 +55,9 @@ interface PoolLoopModules extends WriterModules {
   readonly moves: Pick<VolumeMoves, "quiesce">;
 }
 
-/** An empty `to` moves the data out. */
+/**
+ * `to` names the *pool*, a file system with snapshots on the data's home. An empty `to` moves the data out of its pool.
+ */
 interface Move extends PoolPlan {
   readonly to: string;
 }
@@ -119,8 +121,9 @@ export class PoolLoop extends LeaderLoop<PoolLoopModules> {
     await this.#record(plans, copyOf);
     const due = moves.filter(({ row }) => (this.#failures.get(row.id)?.untilMs ?? 0) <= clock.monotonic());
     for (const group of Map.groupBy(due, ({ group }) => group).values())
-      if (this.#isCalm(group) && !group.some(({ row }) => this.modules.locks.has(row.id)))
+      if (this.#mayStopTasks(group) && !group.some(({ row }) => this.modules.locks.has(row.id)))
         await this.#move(home, group, signal);
+    // Soon after a move was due, later while moves wait for a retry, and rarely if all data is in its place.
     return due.length > 0 ? settleMs : moves.length > 0 ? awayMs : askMs;
   }
 
@@ -141,7 +144,7 @@ export class PoolLoop extends LeaderLoop<PoolLoopModules> {
   }
 
   /** Whether the plans still hold, and a stop of the tasks would interrupt nothing else. */
-  #isCalm(moves: readonly Move[]): boolean {
+  #mayStopTasks(moves: readonly Move[]): boolean {
     const { store } = this.modules;
     const plans = poolPlansOf(store);
     return moves.every(({ row: { id, home }, pool }) => {
@@ -190,20 +193,22 @@ export class PoolLoop extends LeaderLoop<PoolLoopModules> {
             ({ isInstalled }) => isInstalled || copied.push(move),
             failed([move], retryMs),
           );
+        // Nests one `quiesce` for each volume, so that the tasks of all of them are stopped while `switchAll` runs.
         const whileStopped = copied.reduce(
           (work, { row }) =>
             () =>
               mover.quiesce(row.id, work, signal),
           switchAll,
         );
-        if (copied.length > 0 && this.#isCalm(copied)) await whileStopped().catch(failed(copied, retryAfterStopMs));
+        if (copied.length > 0 && this.#mayStopTasks(copied))
+          await whileStopped().catch(failed(copied, retryAfterStopMs));
         for (const { row } of moves) await copier.discard({ volume: row.id, moveId, from: home, to: home }, signal);
       },
     );
   }
 }
 
-/** Data leaves one pool before it enters another. */
+/** The move that the plan calls for, if any. Data in the wrong pool first moves out, and enters the right one later. */
 function moveOf(plan: PoolPlan, copy: VolumeCopy | undefined): Move | undefined {
   const present = copy?.pool?.name ?? "";
   // The node may have chosen another pool of the stack. The next plan knows it.
@@ -220,6 +225,7 @@ function moveOf(plan: PoolPlan, copy: VolumeCopy | undefined): Move | undefined 
   return { ...plan, to: present === "" ? plan.pool : "" };
 }
 
+/** The row's `pool` field. Its `nodeId` is empty while the data is not in the pool. */
 function recordOf(plan: PoolPlan, copy: VolumeCopy | undefined, failure: string | undefined): VolumePool | undefined {
   const name = copy?.pool?.name || plan.pool || copy?.formerPool?.name;
   // Data that the home has lost may return with its pool.
@@ -228,7 +234,10 @@ function recordOf(plan: PoolPlan, copy: VolumeCopy | undefined, failure: string 
   return { name, nodeId: copy?.pool ? plan.row.home : "", fault: copy?.pool?.fault || obstacle || failure || "" };
 }
 
-/** A directory that has left its pool has a new birth time, and must not count as replaced. */
+/**
+ * Clears the *mark* that identifies a directory, which is its birth time. One that has left its pool has a new birth
+ * time, and must not count as replaced.
+ */
 function forgetMark(tx: Transaction, id: string): void {
   const row = tx.table("volume").get(id);
   if (row?.copy && isBindDirectory(id)) tx.put("volume", { ...row, copy: { ...row.copy, mark: "" } });

@@ -56,10 +56,12 @@ export class Promoter {
     const { store, jobs, readIndex } = this.#modules;
     const { standbyId: id, to, snapshot, members } = promotion;
     const { pool, epoch: seen } = await this.#stateOf(promotion, signal);
-    // A restored store may be behind the node.
+    // The epoch grows with each change of roles, so that nodes refuse the steps of an earlier home. The node's own
+    // epoch counts too, because a store that was restored from a backup may be behind it.
     const epoch = Math.max(seen, store.table("standby").get(id)?.epoch ?? 0) + 1;
     const [volume = "", ...companions] = members;
     const standby = StandbyOrder.fromPartial({ id, epoch, snapshot });
+    // A deposed leader must not replace the data.
     await readIndex();
     const step = TransferStep.STANDBY_PROMOTE;
     const result = await jobs.run(to, { step, volume, companions, moveId, standby }, signal);

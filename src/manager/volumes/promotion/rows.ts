@@ -44,6 +44,7 @@ export function expectPromotion(tx: Transaction, promotion: Promotion, present: 
   if (live) throw new SwarmError("Aborted", `${dataName(live.id)} is on its standby's node already`);
   const nodes = tx.table("node");
   for (const row of rowsOf(tx, promotion)) {
+    // A copy that the node already has is `foreign`: it may have files that the home lacks, so no prune deletes it.
     const state = present.includes(row.id) ? "foreign" : "superseded";
     const found = copyTransitions.copyFound(row, nodes, [to], { state });
     // Without a last write, a second attempt does not take the promoted files for newer data.
@@ -57,6 +58,7 @@ export function recordFailover(tx: Transaction, promoted: Promoted): void {
   const nodes = tx.table("node");
   const unknown = members.flatMap((id) => (tx.table("volume").get(id) ? [] : copiesRowOf(tx, id)));
   for (const row of [...rowsOf(tx, promoted), ...unknown]) {
+    // The node has set an older copy aside. If the row did not know it, it is listed first, so that it is kept.
     const hasUnlistedAside = row.id in asides && namedCopyOn(row, to) === undefined;
     const listed = hasUnlistedAside ? copyTransitions.copyFound(row, nodes, [to], { state: "foreign" }) : row;
     // A store that knew no home still expects that host, which may join as any new node.
@@ -82,6 +84,7 @@ export function recordPromotion(tx: Transaction, promoted: Promoted): void {
   }
   const standby = tx.table("standby").get(id) ?? Standby.fromPartial({ id });
   const epoch = Math.max(promoted.epoch, standby.epoch + 1);
+  // The former home becomes the standby, if it is still in the swarm.
   const nodeId = from !== to && nodes.get(from) ? from : "";
   tx.put("standby", { ...withNodes(standby, { home: to, pool, epoch, nodeId }), volumes: members });
 }

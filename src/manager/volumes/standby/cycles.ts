@@ -14,7 +14,7 @@ const periodMs = 10_000;
 const lateMs = 4.5 * periodMs;
 /** A copy that keeps failing may be a full one each time. */
 const retryMsMax = 60_000;
-/** After so many differences that a program has refused, the home sends everything. */
+/** After this many incremental streams have failed in the sending or receiving program, the home sends everything. */
 const refusalsMax = 3;
 
 export interface CycleModules {
@@ -30,12 +30,16 @@ interface States {
   readonly standby: StandbyState | undefined;
 }
 
+/**
+ * In a *cycle*, the home takes a snapshot of its pool, and sends the standby what has changed. The *epoch* is a number
+ * that grows with each change of the home.
+ */
 export class Cycles {
   /** The row when the cycles began. They end when its nodes or its epoch change. */
   readonly row: Standby;
   /** The swarm's time at which the standby last equalled the home. Undefined: it has no snapshot, or has not said. */
   currentAtMs: number | undefined;
-  /** The members of the last cycle that succeeded. Undefined: none has. */
+  /** The volumes that the last successful cycle copied. Undefined: none has succeeded. */
   copied: readonly string[] | undefined;
   /** The epoch that both nodes would accept. It exceeds the row's after a restore of the swarm or half a promotion. */
   neededEpoch = 0;
@@ -94,6 +98,7 @@ export class Cycles {
       for (let failures = 0, waitMs = phase * periodMs; ; waitMs = periodMs) {
         const startMs = clock.monotonic();
         failures = (await this.#attempt(signal)) ? 0 : failures + 1;
+        // The wait grows from the fourth failure in a row. A caller of `next` cuts it short.
         const dueMs = startMs + Math.min(retryMsMax, waitMs * Math.max(1, failures - 2));
         while (this.#waiters.length === 0 && clock.monotonic() < dueMs)
           await this.#wake.waitAtMost(clock, dueMs - clock.monotonic(), signal);
@@ -147,6 +152,7 @@ export class Cycles {
     const step = nextStep(row, { home, standby, timeMs, sendsAll: this.#refusals >= refusalsMax });
     if (step.kind === "refuse") throw new SwarmError("FailedPrecondition", step.reason);
     const { snapshot } = step;
+    // `confirm`: nothing has changed, so the standby has this snapshot already, and no data is sent.
     const after =
       step.kind === "confirm"
         ? await ask(row.nodeId, TransferStep.STANDBY_CONFIRM, { snapshot })

@@ -38,8 +38,9 @@ interface Watch {
   readonly upkeep: Upkeep;
   cycles?: Cycles | undefined;
   upkeepDueMs: number;
-  /** When a fault may get another text. */
+  /** When the row's error may be reworded next, so that a changing message does not cause a write in every round. */
   textDueMs: number;
+  /** Since when the row has been unwanted, with copies that protect nothing. */
   superfluousSinceMs?: number | undefined;
 }
 
@@ -125,6 +126,7 @@ export class StandbyLoop extends LeaderLoop<Modules> {
     if (wanted.rows.some((row) => row !== store.table("standby").get(row.id))) return this.#storeRows();
     const active = new Set(wanted.rows);
     for (const row of store.table("standby").all()) {
+      // While the home may not have the newest data, no cycle may overwrite the standby's copy.
       if (isInDoubt(store, row)) this.#stop(this.#watchOf(row));
       else if (active.has(row)) this.#tend(row);
       else this.#retire(row, wanted);
@@ -151,6 +153,7 @@ export class StandbyLoop extends LeaderLoop<Modules> {
     else this.#labelled.delete(id);
   }
 
+  /** Brings the next upkeep of these rows forward. */
   #hurry(matches: (row: Standby) => boolean): void {
     const dueMs = this.modules.clock.monotonic() + settleMs;
     for (const row of this.modules.store.table("standby").all()) {
@@ -169,6 +172,10 @@ export class StandbyLoop extends LeaderLoop<Modules> {
     return 0;
   }
 
+  /**
+   * Keeps a wanted row's cycles running, and stores their result. When its *upkeep* is due, it checks the standby's
+   * node, has it fetch the tasks' images, and deletes the copies on former standbys.
+   */
   #tend(row: Standby): void {
     const { clock } = this.modules;
     const watch = this.#watchOf(row);
@@ -206,6 +213,7 @@ export class StandbyLoop extends LeaderLoop<Modules> {
       return withNodes(row, { epoch: cycles.neededEpoch });
     const isComplete = row.isComplete || row.volumes.every((id) => cycles?.copied?.includes(id));
     const faults = [cycles ? cycles.fault : "", upkeep.fault, row.isComplete ? upkeep.needsFault : ""];
+    // Each fault is a text, "" for none, or undefined if it is too early to tell. In doubt, the stored fault stays.
     const found = faults.find(Boolean)?.slice(0, faultLengthMax) ?? (faults.includes(undefined) ? row.fault : "");
     const isRewording = found !== "" && row.fault !== "" && this.modules.clock.monotonic() < textDueMs;
     const fault = isRewording ? row.fault : found;

@@ -10,6 +10,10 @@ import { dataName } from "../../../model/index.ts";
 const labelBytesMax = 128 * 1024;
 const sequenceMax = 2 ** 48;
 
+/**
+ * A *cycle* copies a snapshot of the home's pool to its standby. `confirm`: the standby has that snapshot already.
+ * `send`: it gets the changes since the snapshot `base`, or everything if `base` is empty.
+ */
 export type NextStep =
   | { readonly kind: "refuse"; readonly reason: string }
   | { readonly kind: "confirm"; readonly snapshot: StandbySnapshot }
@@ -44,7 +48,10 @@ export function commonBase(home: StandbyState | undefined, standby: StandbyState
   return home?.snapshots.findLast(({ uuid }) => standby?.snapshots.some((each) => each.uuid === uuid))?.uuid ?? "";
 }
 
-/** A standby that has received a later epoch than the home knows has another home's data, so no epoch will do. */
+/**
+ * The lowest *epoch* that both nodes accept. That number grows with each change of the home, and a node refuses older
+ * ones. 0: none will do, as when the supposed home is itself a standby and has another home's data.
+ */
 export function neededEpoch(home: StandbyState | undefined, standby: StandbyState | undefined): number {
   if (home === undefined || home.isReceiving) return 0;
   const needed = Math.max(home.epoch, standby && !standby.isReceiving ? standby.epoch + 1 : 0);

@@ -50,6 +50,7 @@ export class Upkeep {
   async place(row: Standby, isFull: boolean, signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#modules;
     const node = store.table("node").get(row.nodeId);
+    // A standby to which the data is moving is never replaced.
     const isTarget = row.volumes.some((id) => store.table("volume").get(id)?.move?.to === row.nodeId);
     const failure = isFull ? "its disk is full" : undefined;
     const blocker = node && !isTarget ? (placementBlocker(store, row, node) ?? failure) : undefined;
@@ -99,6 +100,7 @@ export class Upkeep {
       if (!now?.former.includes(nodeId) || now.isComplete !== row.isComplete || (node && !isResponsive(node))) continue;
       const fields = { id: row.id, epoch: row.epoch, sparesHeld, snapshot: { timeMs: Math.floor(time.nowMs) } };
       try {
+        // The node reports a state only if it has kept a snapshot. It then stays on the list.
         if (node && (await standbyStep(jobs, nodeId, TransferStep.STANDBY_DROP, fields, signal))) continue;
       } catch (error) {
         signal.throwIfAborted();
@@ -141,7 +143,8 @@ export class Upkeep {
         log.info("standby chosen", { pool: row.pool, home: nodeNameById(store, row.home), node: nodeName(node) });
         return undefined;
       }
-      // A node that only lacks a package or some space is the easiest to mend.
+      // The nodes that were asked come first, because one that only lacks a package or some space is the easiest to
+      // fix.
       reasons.splice(isAsked ? asked - 1 : reasons.length, 0, `${nodeName(node)}: ${reason}`);
     }
     return reasons;

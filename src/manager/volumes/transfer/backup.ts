@@ -65,6 +65,7 @@ export class Backup {
     const { store, moves } = this.#modules;
     const { volume } = this.#key;
     const isHome = store.table("volume").get(volume)?.home === this.#nodeId;
+    // The tasks pause briefly while a staging copy is completed, and the archive is read from that copy.
     if (mode === "snapshot" && isHome && moves.describe(volume).services.length > 0) {
       const outcome = await this.#takeSnapshot().catch(withStopHint);
       await this.#estimate({ step: TransferStep.PREPARE, isSnapshot: true })
@@ -82,6 +83,7 @@ export class Backup {
       this.#reporter.progress("stopping");
       return outcomeOf("stopped", await this.#pack({ quiesce: Quiesce.STOP }, totalBytes));
     }
+    // Tasks can be stopped only on a home. For any other copy, `isFinal` makes the steps fail if a container uses it.
     await this.#step({ step: TransferStep.CHECK, isFinal: true }).catch(withLiveHint);
     await this.#pack({ isFinal: true }, totalBytes);
     return { warnings: [] };

@@ -142,6 +142,8 @@ export class Copier implements VolumeCopier {
     const target = await jobs.run(to, { ...common, step: TransferStep.PREPARE, isFresh }, signal);
     if (from !== to) this.#checkIdMapping(order, source.idMapping, target.idMapping);
     const scan = await jobs.run(from, { ...atSource, step: TransferStep.SCAN, base: target.pass }, signal);
+    // An earlier call has already given the copy the volume's name. `runs` are the rsync runs that the source's changes
+    // since then would need. If there are any, the copy starts again from nothing.
     if (target.isInstalled) {
       return scan.runs.length === 0 ? { kind: "installed" } : this.#pass(order, { isFresh: true, onProgress }, signal);
     }
@@ -198,6 +200,7 @@ export class Copier implements VolumeCopier {
     { size: staged, free, canClone }: TransferResult,
   ): void {
     if (!size || !free) return;
+    // A file system with reflinks clones the files, which takes no space for their content.
     const neededBytes = canClone ? 0 : size.bytes - (staged?.bytes ?? 0);
     const neededFiles = size.files - (staged?.files ?? 0);
     const refuse = (needed: string, left: string): never => {

@@ -45,6 +45,8 @@ export function requireNoInnerWriter(view: View, directory: string, nodeId: stri
       const writes = localDataOf(spec, service.id, row?.slot || 1).some(
         ({ id, isWritten }) => id === path && isWritten,
       );
+      // Another stack's data is refused even while no task runs. The same stack's is refused only while a task writes
+      // it.
       if (writes && isHere && !stacks.has(stackOf(spec))) throw refusal("move that directory out and change its mount");
       if (nodesWriting(view, service.id, path).includes(nodeId))
         throw refusal("scale that service to 0 to restore both");

@@ -48,6 +48,7 @@ export class Export {
       if (!isKind(error, "ResourceExhausted") && !isNoSpace(error)) throw error;
       if (!isStopped)
         throw new SwarmError("ResourceExhausted", `${messageOf(error)}\nThe export of a stopped stack needs no space.`);
+      // There is no space for staging copies, but the stack is stopped, so the volumes themselves are read.
       for (const source of data) await this.#pack(source, { isFinal: true });
       await confirm();
       return { warnings: [] };
@@ -157,7 +158,10 @@ export class Export {
   }
 }
 
-/** Each node reports twice through its pipe, and gets each answer once all nodes have made that report. */
+/**
+ * A barrier for the nodes. Each reports through its pipe when it is ready to pause, and again when it has copied. It
+ * gets each response once all nodes have made that report.
+ */
 class SharedPause {
   readonly #ready: Stage;
   readonly #copied: Stage;

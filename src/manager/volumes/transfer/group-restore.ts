@@ -66,6 +66,10 @@ export class GroupRestore {
     return this.#members.map(({ restore }) => restore.explain(error)).find((each) => each !== error) ?? error;
   }
 
+  /**
+   * Downloads and installs one round, and recurses while its tasks are still stopped. After the last round, one
+   * transaction records all homes, unless `attempt` has recorded them one by one.
+   */
   async #restore([round, ...later]: readonly (readonly Member[])[], reporter: ProgressReporter): Promise<void> {
     const { writer } = this.#modules;
     if (round === undefined && this.#beforeInstall) return;
@@ -74,7 +78,8 @@ export class GroupRestore {
         for (const { installed } of this.#members) installed?.record(tx);
       });
     await this.#download(round, reporter);
-    // The files at the path of an inner directory have just come with the outer one.
+    // `confirm` throws if the files at a path must not be replaced. An inner directory is not asked, because its files
+    // have just come with the outer one.
     await Promise.all(round.flatMap(({ order, depth }) => (depth === 0 && order.source.confirm?.()) || []));
     await this.#beforeInstall?.();
     await writer.update((tx) => this.#expectCopies(tx));
@@ -85,6 +90,7 @@ export class GroupRestore {
       }
       await this.#restore(later, reporter);
     };
+    // Nests one `whileStopped` for each member, so that the tasks of all of them are stopped while `install` runs.
     await round.reduce(
       (work, { restore }) =>
         () =>

@@ -61,6 +61,7 @@ export type FieldsOf<S extends TransferStep> = Omit<OrderOf<S>, "step">;
 
 type Field = keyof TransferOrder;
 
+/** The order for step `S`, with the fields of `TransferOrder` that it needs, and those that it may have. */
 type Step<S extends TransferStep, Needed extends Field = never, Optional extends Field = never> = {
   readonly step: S;
   readonly onProgress?: (progress: TransferProgress) => void;

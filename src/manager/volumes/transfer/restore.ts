@@ -240,7 +240,10 @@ export class Restore {
     tx.put("volume", copyTransitions.copyFound(row, tx.table("node"), [nodeId], { state: "foreign" }));
   }
 
-  /** Gives the row a mark that no copy has, so that no task starts on the emptied volume if the restore breaks off. */
+  /**
+   * Gives the row a *mark*, or identifier of the home's copy, that no copy has. So no task starts on the emptied volume
+   * if the restore breaks off.
+   */
   #recordLoss(tx: Transaction): void {
     const { volume, nodeId, moveId: mark } = this.#order;
     const row = tx.table("volume").get(volume);
@@ -268,7 +271,10 @@ export class Restore {
     this.#order.onRecord?.(tx, aside);
   }
 
-  /** Replicas give a volume no home, so any other node may have a copy of their files. */
+  /**
+   * The row of a volume that has none yet. Replicas give a volume no home, so any other node may have a copy of their
+   * files, and is listed as unexamined.
+   */
   #firstRow(view: View): Volume {
     const { volume: id, nodeId } = this.#order;
     const nodes = view.table("node");

@@ -44,6 +44,7 @@ export class StagingSnapshot {
       const isIdle = (await this.#catchUp()) && this.#modules.skipsIdlePause;
       const result = (isIdle ? await this.#idlePass() : undefined) ?? (await this.#lastPass());
       if (result.incomplete === "") return { result, whyStopped: this.#whyStopped?.message };
+      // An incomplete copy gets one more try from scratch, unless a writer has failed to resume.
       if (count >= 2 || result.notResumed !== "") {
         throw new SwarmError("Aborted", [result.incomplete, result.notResumed].filter(Boolean).join("\n"));
       }
@@ -57,6 +58,7 @@ export class StagingSnapshot {
     await this.#pass(Quiesce.NONE);
     for (let count = 1; ; count++) {
       const { quiescedMs, isUnchanged = false } = await this.#pass(Quiesce.NONE);
+      // A live pass pauses nothing, so its `quiescedMs` estimates how long a pause would have been.
       if (quiescedMs < pauseMsMax) return isUnchanged;
       if (count < catchUpsMax) continue;
       this.#whyStopped = longPauseError("the copy needs");
@@ -97,6 +99,8 @@ export class StagingSnapshot {
         this.#base = pass;
         return result;
       } catch (error) {
+        // A live pass fails as Unknown if a task's writes disturb it, and a paused one as Aborted if a container ends
+        // or starts. Both are worth another try.
         const isSpoilt = isKind(error, quiesce === Quiesce.NONE ? "Unknown" : "Aborted");
         if (!isSpoilt || quiesce === Quiesce.STOP || count >= triesMax) throw error;
       }

@@ -28,6 +28,7 @@ export function splitVolumes(services: readonly PlannedService[]) {
     mountsOf(service.spec)
       .filter(isOnNode)
       .flatMap((mount) => {
+        // `homes` has the node of each slot. A volume is one slot's own with a single replica, or a name for each slot.
         const isOwn = service.homes.length === 1 || sourcesOf(mount, service).length > 1;
         return service.homes.map(({ slot, nodeId }) => {
           const volume = sourceIn(mount.Source ?? "", service, slot);
@@ -44,7 +45,10 @@ export function splitVolumes(services: readonly PlannedService[]) {
   });
 }
 
-/** Which of Docker's ids decides where the mount's data is. Skep has other ids. */
+/**
+ * Which of Docker's ids a template in the mount depends on, as in `data-{{.Node.ID}}`. Skep assigns other ids, so the
+ * mount would name other data after the migration. It is found by changing one id at a time.
+ */
 export function idIn(mount: Mount, service: PlannedService): "service" | "node" | "task" | undefined {
   const facts = factsOf(service, 1);
   // A global task has its node's id as its slot.

@@ -12,7 +12,9 @@ export interface NamePattern {
   readonly isExact: boolean;
 }
 
+/** Stands for each value that is not known yet. No name can contain it. */
 const unknown = "\0";
+/** Matches `{{.Task.Slot}}` or `{{index .Service.Labels "tier"}}`. */
 const plainAction = /\{\{ *(?:\.(?:Service|Node|Task)(?:\.\w+)+|index \.Service\.Labels "[\w.-]+") *\}\}/g;
 
 /** Whether the text only inserts values. With a condition or a function, `patternOf` may miss names. */
@@ -24,6 +26,7 @@ export function exactly(name: string): NamePattern {
   return { head: name, tail: name, fixed: name, isExact: true };
 }
 
+/** `data-{{.Task.Slot}}-x` gives the head `data-` and the tail `-x`. */
 export function patternOf(template: string, { annotations }: ServiceSpec): NamePattern {
   const { name = "", labels = {} } = annotations ?? {};
   const expanded = expandSource(template, {

@@ -14,13 +14,15 @@ export type CheckedMounts = Pick<Confinement, "volumes" | "readOnlyBinds">;
 /** The sources in the spec that need a check with these grants. */
 export function mountsToCheck(spec: ServiceSpec, grants: readonly string[]): CheckedMounts {
   const mounts = spec.task?.container?.mounts ?? [];
+  // A plain mount gets whichever volume the node has under that name, with its options, unless a grant allows that.
   const isUnknownVolume = ({ type, source, volume }: Mount): boolean => {
     if (type !== MountType.VOLUME || source === "" || isGranted(grants, "volume-options")) return false;
-    // Only an admin or the holder of a grant can have written options.
+    // A mount with its own driver options needs no check, because only an admin or a grant can have put them there.
     if (!isPlainVolume(volume?.driver?.name ?? "", volume?.driver?.options ?? {})) return false;
     const { head, isExact } = patternOf(source, spec);
     return !(isExact && isGranted(grants, `volume=${head}`));
   };
+  // The grants allow this bind mount only because it is read-only.
   const mustStayReadOnly = (mount: Mount): boolean =>
     mount.type === MountType.BIND &&
     mount.readOnly &&
@@ -30,7 +32,10 @@ export function mountsToCheck(spec: ServiceSpec, grants: readonly string[]): Che
   return { volumes: sources(mounts.filter(isUnknownVolume)), readOnlyBinds: sources(mounts.filter(mustStayReadOnly)) };
 }
 
-/** The part of a service's confinement that concerns one spec. Undefined: its tasks need no check. */
+/**
+ * The part of a service's *confinement*, its stored list of mounts to check, that concerns one spec. Undefined: its
+ * tasks need no check.
+ */
 export function confinementOfSpec(
   confinement: Confinement | undefined,
   spec: ServiceSpec,

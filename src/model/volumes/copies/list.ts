@@ -31,6 +31,7 @@ export function withCopyList(row: Volume, copies: CopyList): Volume {
   const places = new Map(row.copies.map((copy, at) => [placeKeyOf(copy), at]));
   const placeOf = (copy: CopyRecord): number => places.get(placeKeyOf(copy)) ?? row.copies.length;
   const home = homeOf(copies);
+  // A row names its home in `home`, so the stored record has no role. `UNCONFIRMED` is the value for "no role".
   const stored = patched(copies, [home], { role: CopyRole.UNCONFIRMED });
   return { ...row, home, copies: stored.toSorted((a, b) => placeOf(a) - placeOf(b)) };
 }
@@ -110,6 +111,7 @@ export function withExaminations(
 /** Keeps the first record of each copy (L2). */
 export function withoutDuplicates(copies: CopyList): CopyList {
   const seen = new Set<string>();
+  // `add` returns the set, so it only notes the key.
   return copies.filter((copy) => !seen.has(keyOf(copy)) && seen.add(keyOf(copy)));
 }
 

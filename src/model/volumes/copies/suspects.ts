@@ -10,7 +10,10 @@ export interface KnownNodes {
   all(): Iterable<Node>;
 }
 
-/** The nodes that have joined since the last search for lost data, and the time after which the home lacks its writes. */
+/**
+ * *Suspects* may be a lost host under a new ID, and so may hold writes that the volume's home lacks. They are the nodes
+ * that have joined since the last search. `since`: the time after which their writes would be missing.
+ */
 export interface Suspects {
   readonly nodeIds: readonly string[];
   readonly since: WallTime | undefined;
@@ -27,6 +30,7 @@ export function suspectsOf(row: Volume, nodes: KnownNodes): Suspects {
   return { nodeIds: unsearchedNodesOf(row, nodes).map(({ id }) => id), since: row.lostCopy?.at };
 }
 
+/** Marks each suspect's copy as unexamined, so that its node is asked for writes after `since`. */
 export function withSuspectsExamined(copies: CopyList, { nodeIds, since }: Suspects): CopyList {
   const home = homeOf(copies);
   const others = nodeIds.filter((id) => id !== home);

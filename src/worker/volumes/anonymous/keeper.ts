@@ -89,8 +89,10 @@ export class AnonymousKeeper {
     const container = await this.#modules.engine.inspect(containerId, signal);
     const anonymous = container?.anonymous;
     if (container === undefined || anonymous === undefined || container.state.kind === "created") return;
+    // A volume that Skep retains for the next task (`isKept`) has a name, and outlives the container anyway.
     for (const mount of anonymous.mounts.filter(({ isKept }) => !isKept)) {
       const [mounted] = await this.#modules.engine.describeVolumes(signal, mount.name);
+      // If the task has mounted an overlay, its writes are in the volume of the upper layer.
       const upper = mounted && upperLayerOf(mounted, taskFromLabels(container.labels).taskId);
       const [volume] = upper ? await this.#modules.engine.describeVolumes(signal, upper) : [mounted];
       const usage = volume && isPlainAndUnshared(volume) ? await this.#measure(volume.mountpoint, signal) : undefined;
@@ -199,7 +201,10 @@ export class AnonymousKeeper {
     return !usage?.isPartial && millis(usage?.lastWrite) < Date.parse(volume.createdAt) ? "old" : "new";
   }
 
-  /** A `pre_start` step with its own image runs before the renewal, and its container stays. */
+  /**
+   * Whether a container that was created since the release has written to the volume. A `pre_start` step with its own
+   * image runs before the renewal, and its files must stay.
+   */
   async #isWrittenSince(volume: EngineVolume, releasedMs: number, signal: AbortSignal): Promise<boolean> {
     const ended = volume.containers.filter(({ state }) => state === "exited");
     const containers = await Promise.all(ended.map(({ id }) => this.#modules.engine.inspect(id, signal)));
@@ -209,6 +214,7 @@ export class AnonymousKeeper {
     return usage !== undefined && (usage.isPartial || millis(usage.lastChange) >= Math.min(...times));
   }
 
+  /** Whether the disk has enough space to keep what a one-off run has written. */
   async #canSpare(volume: EngineVolume, { bytes }: CopyUsage): Promise<boolean> {
     if (bytes <= runBytesMax) return true;
     const free = await this.#modules.volumeFiles.room(volume);
@@ -312,7 +318,10 @@ export class AnonymousKeeper {
     }
   }
 
-  /** Lists unused copies. A copy that a service has mounted has a mark, and is a volume of its own from then on. */
+  /**
+   * Lists unused copies. One that a service has mounted has a *mark*, Skep's identifier of a task's data, and is a
+   * volume of its own from then on.
+   */
   async #unusedCopies(signal: AbortSignal): Promise<readonly EngineVolume[]> {
     const { engine, marks } = this.#modules;
     const names = new Set(await engine.volumes({ [label.name]: "" }, signal));

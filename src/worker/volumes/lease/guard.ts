@@ -34,6 +34,7 @@ export interface GuardHost {
   save(holds: readonly GuardedHold[]): void;
 }
 
+/** A *hold* is a lease that this node has on a pool's data. Its `key` changes with each new lease. */
 export interface GuardedHold extends Hold {
   /** False until the witness has answered once. Without that path, a lost quorum alone would freeze the tasks. */
   isEnforced: boolean;
@@ -68,6 +69,7 @@ interface HoldState extends Hold {
   readonly unwitnessedMs: number;
 }
 
+/** Another node's lease. `renewedMs`: its last renewal here. `heardMs`: when that node last said that its tasks run. */
 interface Witnessed {
   isRevoked: boolean;
   renewedMs: number;
@@ -136,7 +138,7 @@ export class Guard {
     const witnessed = this.#witnessed.get(key);
     if (kind === "ask" && witnessed?.isRevoked === false) {
       witnessed.renewedMs = nowMs;
-      // A home that hears no answers is as good as lost.
+      // A home that asks but stays frozen evidently gets no responses, so it counts as silent.
       if (state === "running") witnessed.heardMs = nowMs;
       this.#host.send(["renew", key, askerId, askedText].join(" "), from);
     }
@@ -163,6 +165,7 @@ export class Guard {
     });
     const others = before.filter(({ id }) => !holds.some((hold) => hold.id === id));
     for (const hold of others) if (released.includes(hold.id)) this.#setFrozen(hold, false);
+    // A hold that the order neither renews nor releases is lost: another node may have the data, so its tasks freeze.
     const lost = others.filter(({ id }) => !released.includes(id));
     this.#holds = [...renewed, ...lost.map((hold) => ({ ...hold, isLost: true, isEnforced: true, untilMs: 0 }))];
     const entries = [...witnessed, ...revoked].map((key) => {

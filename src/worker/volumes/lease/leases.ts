@@ -39,6 +39,10 @@ export interface LeasesModules extends Pick<Environment, "clock" | "log"> {
   readonly changed: () => void;
 }
 
+/**
+ * A *hold* is a failover lease without which this node's tasks must not write, because a standby may take over. The
+ * *guard*, a process of its own, freezes those tasks when the lease expires.
+ */
 export class Leases {
   readonly users = new Set<LeaseUser>();
   readonly #modules: LeasesModules;
@@ -100,6 +104,7 @@ export class Leases {
       nonce,
       holds: holds.map(({ id, key, volumes, isEnforced, unwitnessedMs }) => ({
         id,
+        // The key tells the leader that it may rely on this lease, so it is sent only once that survives a reboot.
         key: isEnforced && isStored(key) ? key : "",
         volumes,
         unwitnessedMs,

@@ -105,13 +105,13 @@ export class PoolMover {
     }
   }
 
-  /** False: there is nothing to switch. */
+  /** Copies the data into the pool, or out of its pool if `pool` is empty. False: there is nothing to switch. */
   async copy(id: string, pool: string, moveId: string, signal: AbortSignal, bytesMax?: number): Promise<boolean> {
     if (poolFamily(this.memberOf(id)?.pool ?? "") === poolFamily(pool)) return false;
     const obstacle = pool && (await this.pools.obstacle());
     if (obstacle) throw new SwarmError("FailedPrecondition", `it cannot make a pool: ${obstacle}`);
     const member = await this.describe(id, signal);
-    // The leader would stop the tasks in vain.
+    // The leader cannot stop a standalone container or a global task (slot 0), so it would stop the others in vain.
     const stays = (await this.#users(member, signal)).find(
       ({ labels }) => !(taskLabel in labels) || taskFromLabels(labels).slot === 0,
     );
@@ -150,7 +150,7 @@ export class PoolMover {
     return { id, path: volume.mountpoint, labels: volume.labels, mark: await marks?.ensure(volume) };
   }
 
-  /** The starts come first, because each of them ends in a running container. */
+  /** Throws if a container uses the data. Starts are checked first, so one that ends meanwhile is seen as running. */
   async #requireIdle(member: Omit<PoolMember, "pool">, signal: AbortSignal): Promise<void> {
     const isStarting = [...this.#starts].some((sources) => sources.some((each) => pathsOverlap(each, member.id)));
     if (isStarting) throw new SwarmError("Aborted", `a task is starting on ${dataName(member.id)}`);
@@ -164,6 +164,7 @@ export class PoolMover {
     const realPathOf = async (each: string) =>
       (await resolveLinks(each, files).catch(() => undefined))?.realPath ?? each;
     const real = await realPathOf(path);
+    // Once the directory is a symlink, a container that mounts its parent could no longer follow it.
     const countsParents = isBindDirectory(id) && !this.memberOf(id);
     const reaches = (source: string): boolean => isWithin(source, real) || (countsParents && isWithin(real, source));
     const users: ContainerSummary[] = [];

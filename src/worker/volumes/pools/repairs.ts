@@ -53,9 +53,12 @@ export function nextRepair(facts: MemberFacts): Repair | Outcome {
       return facts.isInTransfer ? "settled" : "forget";
     case "entering":
       return place === "files" && !hasFormer ? "forget" : "markInside";
+    // The move out is complete only if the path has files and `outgoing` is gone. If the link was not yet removed, the
+    // member stays in the pool.
     case "leaving":
       if (hasOutgoing) return place === "absent" ? "installOutgoing" : "markInside";
       return place === "files" ? "forget" : "markInside";
+    // The engine has removed the volume if even the parent of its path is gone. Otherwise the member stays.
     case "removing":
       return place === "orphaned" ? "forget" : "markInside";
     case "inside":

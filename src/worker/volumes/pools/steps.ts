@@ -68,6 +68,7 @@ export class PoolSteps {
           .then(() => ({}));
       case TransferStep.DOWNLOAD:
         return order.pointOf === undefined ? undefined : this.download(await volumes.staging(step), step);
+      // A request with repositories asks restic to read the live files, which the ordinary code does.
       case TransferStep.DRAFT:
         return order.repositories.length > 0 ? undefined : this.#draft(step);
       default:
@@ -87,6 +88,7 @@ export class PoolSteps {
       await files.discard(order, staging, signal);
       await mover.pools.stage(id, source, order.moveId, signal);
     };
+    // Without the id of a restore point, `pointOf` names a set-aside copy, whose files are the source.
     if (order.snapshotId !== "") await mover.pools.withPoint(pointOf, order.snapshotId, copy);
     else {
       this.keeper.postpone(pointOf);
@@ -167,7 +169,10 @@ export class PoolSteps {
     throw new SwarmError(kind, `${dataName(outside ?? order.volume)} has left its pool`);
   }
 
-  /** A restore point serves as the draft. It does not change, so the leader can judge it before anything is uploaded. */
+  /**
+   * Uses a restore point as the *draft* of a backup: the state that is yet to be uploaded. It does not change, so the
+   * leader can check it for lost data first.
+   */
   async #draft(step: Step): Promise<StepResult> {
     const { mover, files, clock } = this.#modules;
     const { order, signal } = step;

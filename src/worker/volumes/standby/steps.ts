@@ -70,6 +70,9 @@ export class StandbySteps {
       const members = this.#modules.pools.members.filter((each) => each.pool === pool.pool && !each.isAside);
       const newest = index.snapshots.at(-1);
       const idsOf = (list: readonly { readonly id: string }[]) => list.map(({ id }) => id).sort();
+      // The newest snapshot is reused if nothing has changed, this node took it in this epoch, and the standby can
+      // accept it. `least` is the standby's next sequence number, so one less will do if the standby has that very
+      // snapshot.
       const isOwn =
         newest?.epoch === order.epoch &&
         !newest.isReceived &&
@@ -119,6 +122,9 @@ export class StandbySteps {
     this.#watch.look(pool);
   }
 
+  /**
+   * Notes that the standby's newest snapshot still equals the home's data, so that it gets a later time without a copy.
+   */
   async #confirm(order: StandbyOrder, { signal }: Step): Promise<void> {
     const pool = this.#require(order);
     const { uuid, timeMs, members } = snapshotOf(order);

@@ -235,5 +235,6 @@ function jobsConflict(a: TransferKey & { step: TransferStep }, b: TransferKey & 
   // A real restore needs the room of its test.
   if (a.volume === b.volume && a.step === TransferStep.TEST_RESTORE && b.step === TransferStep.PREPARE) return true;
   if (a.volume !== b.volume || a.moveId !== b.moveId) return false;
+  // Within one transfer, a step ends an earlier one of the same side, source or target. DISCARD concerns both sides.
   return sourceSteps.has(a.step) === sourceSteps.has(b.step) || [a.step, b.step].includes(TransferStep.DISCARD);
 }

@@ -112,6 +112,7 @@ export class Quiescer {
     return freeBytes === undefined || freeBytes >= startBytesMin;
   }
 
+  /** Runs `work` while no task may start on these volumes, once the starts under way have ended. */
   async #whileClosed<T>(volumes: Volumes, work: () => Promise<T>, signal: AbortSignal): Promise<T> {
     const { quiesced, clock } = this.#modules;
     const closed: string[] = [];
@@ -140,6 +141,7 @@ export class Quiescer {
     const ids = writers.filter(({ state }) => state === "running").map(({ id }) => id);
     if (ids.length === 0)
       return { value: await this.#whileStill(volumes, writers, work, signal), quiescedMs: 0, notResumed: "" };
+    // The guard unpauses the containers after this time, even if the daemon dies or hangs.
     const guard = await pauseGuard.arm(ids, boundMs + guardMarginMs);
     const bounded = childController(signal);
     const startedMs = clock.monotonic();
@@ -192,6 +194,7 @@ export class Quiescer {
     this.#held.set(moveId, { ids, end });
   }
 
+  /** Waits until the writers can be paused: none is still starting, near a health check, or in another held pause. */
   async #settledWriters(volumes: Volumes, signal: AbortSignal): Promise<readonly ContainerSummary[]> {
     const { engine, clock } = this.#modules;
     for (const endMs = clock.monotonic() + startingMsMax; ; await sleep(clock, 2 * pollMs, signal)) {

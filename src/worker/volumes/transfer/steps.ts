@@ -124,7 +124,7 @@ export class TransferSteps {
     return this.scratch.add({ name: staging.name, room, kept, remove }, isOrphan);
   }
 
-  /** Lets the copy of a restore give way from now on, when less than `kept` is free. */
+  /** From this step on, the copy of a restore is deleted if its disk has less than `kept` free. */
   async #watchRestore(step: Step, kept: TreeSize): Promise<void> {
     const staging = await this.#volumes.staging(step);
     this.scratch.forget(staging.name);
@@ -353,6 +353,8 @@ export class TransferSteps {
       );
       staging = await this.#volumes.create(
         stagingName(order),
+        // A backup's copy is labelled as temporary. A copy that will replace a directory lies beside that directory,
+        // unless the directory is in a pool.
         order.isSnapshot ? scratchLabels : poolMover?.memberOf(order.volume) ? {} : replacingLabels(order.volume),
         signal,
       );

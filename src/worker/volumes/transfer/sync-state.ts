@@ -10,6 +10,10 @@ import { attachmentBytesMax, isBindDirectory, isDirectoryPath, isWithin } from "
 import type { SyncedDirectories } from "../../project-files/storage.ts";
 import { type ArchiveFacts, stagingTreePath } from "./files.ts";
 
+/**
+ * A *synced path* is a bind mount that Skep updates with project files. Its *state* lists the files that a task has
+ * deleted, so that they do not return after a move or a restore.
+ */
 export const syncStateLabel = "skep.deleted-files";
 /** The labels become tags of each snapshot. */
 const statesBytesMax = 64 * 1024;

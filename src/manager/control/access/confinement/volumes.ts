@@ -21,7 +21,7 @@ import {
 import { conflictingStackFor, ownStackOf } from "./names.ts";
 import { ownerText, type Reach } from "./reach.ts";
 
-/** An anonymous volume has a name of 64 such digits. A template may supply some of them. */
+/** An anonymous volume's name is 64 hex digits. Fewer match too, because a template may supply the rest. */
 const anonymousName = /^[0-9a-f]{32,64}$/;
 /** The name of a task's container ends with the id of the task. */
 const taskContainerName = /\.[0-9a-z]{25}$/;
@@ -44,6 +44,9 @@ export function volumesOf(spec: ServiceSpec): readonly MountedVolume[] {
   return volumes;
 }
 
+/**
+ * Lists what the spec's volumes need beyond the deployer's role. `reach`: its rights, and who uses what in the swarm.
+ */
 export function volumeNeeds(reach: Reach, spec: ServiceSpec): readonly Need[] {
   const labelled = (spec.task?.container?.mounts ?? []).flatMap(({ volume }) => stackIn(volume?.labels) ?? []);
   return [
@@ -54,15 +57,17 @@ export function volumeNeeds(reach: Reach, spec: ServiceSpec): readonly Need[] {
   ];
 }
 
-/** Follows the name of a volume that is not the deployer's. Undefined: the volume is the deployer's. */
+/** Says whose volume this is, as words that follow its name in an error. Undefined: it is the deployer's. */
 export function otherOwner(reach: Reach, given: NamePattern): string | undefined {
   const name = wholeVolume(given);
   const uses = usesVolume(name);
   const surelyUses = (spec: ServiceSpec): boolean => volumesOf(spec).some((each) => deepEqual(each.name, name));
+  // Present if a service with more access to its host uses the volume, and none of the deployer's services does.
   const stronger = reach.strongerOwner(uses, surelyUses);
+  // A deployer that is not limited to certain stacks may use any other volume, except an anonymous one.
   if (!reach.isLimited) return anonymousName.test(name.fixed) ? "of another container" : stronger;
   if (ownStackOf(reach, name) === undefined) return ownerText(undefined);
-  // Two stacks may claim the name. Then the stack that uses the volume keeps it.
+  // Both `shop` and `shop_x` may claim the name `shop_x_db`. Then the stack that uses the volume keeps it.
   if (reach.usersOf(surelyUses).some((spec) => managesStack(reach.rights, stackOf(spec)))) return stronger;
   const stacks = reach.usersOf(uses).flatMap((spec) => stackOf(spec) ?? []);
   const conflict =
@@ -84,7 +89,7 @@ export function usesVolume(name: NamePattern): (spec: ServiceSpec) => boolean {
   return (spec) => volumesOf(spec).some((each) => overlap(each.name, name));
 }
 
-/** A copy that a move made has the data of its volume. */
+/** Maps the name of one of Skep's copies, such as `db.skep-aside-1`, to the volume whose data it has: `db`. */
 export function wholeVolume(name: NamePattern): NamePattern {
   const volume = /^(.+?)\.skep-/.exec(name.head)?.[1];
   return volume === undefined ? name : exactly(volume);
@@ -100,8 +105,8 @@ export function copyNeeds(
   if (stack !== undefined && !managesStack(rights, stack)) return needFor(exactly(name), ownerText(stack));
   if (!isPlainVolume(driver, options) && !isGranted(rights.grants, "volume-options"))
     return needFor(exactly(name), `with a driver or driver options on ${node}`);
-  const plain = isNew ? containers.find((each) => !taskContainerName.test(each.name)) : undefined;
-  return needFor(exactly(name), plain && `of the container ${plain.name} on ${node}`);
+  const standalone = isNew ? containers.find((each) => !taskContainerName.test(each.name)) : undefined;
+  return needFor(exactly(name), standalone && `of the container ${standalone.name} on ${node}`);
 }
 
 function needFor(name: NamePattern, owner: string | undefined): readonly Need[] {

@@ -12,7 +12,9 @@ import { stacksIn } from "./sight.ts";
 /** A name, a domain or a path, with the noun before it. In JSON, a word may follow an escaped line break. */
 const word = /(\\n|\b(?:stack|project|service|network|secret|config|volume)s? (?:'|\\")?)?([\w/*](?:[\w./*-]*\w)?)/gi;
 
-/** `json`: the answer. `sent`: the text of the request. */
+/**
+ * `json`: the response. `whole`: the swarm. `limited`: the part that the caller may see. `sent`: the request's text.
+ */
 export function withoutForeignNames(json: string, whole: View, limited: View, sent: () => string): string {
   const all = namesIn(whole);
   const own = namesIn(limited);
@@ -27,7 +29,10 @@ export function withoutForeignNames(json: string, whole: View, limited: View, se
   });
 }
 
-/** The volume of a copy, the service of a container, or the site of a route. */
+/**
+ * The object behind a derived name: `db` for the copy `db.skep-aside-1`, `web` for the container `web.1.TASKID`, and
+ * `example.com` for the route `example.com/api`.
+ */
 function ownerOf(text: string): string {
   const [, service, site] = /^([^.]+)\.\w+\.[a-z0-9]{25}$|^([^/]+\.[^/]+)\//.exec(text) ?? [];
   return parseCopyName(text)?.volume ?? service ?? site ?? text;
@@ -47,7 +52,7 @@ const namesIn = derived((view): ReadonlySet<string> => {
 
 const ownWords = derived((view) => wordsOf(JSON.stringify([...view.table("revision").all()].map(({ spec }) => spec))));
 
-/** With the parts between dots and slashes. */
+/** The words of a text, and their parts: `a.com/api` also gives `a.com`, `a`, `com` and `api`. */
 function wordsOf(text: string): ReadonlySet<string> {
   return new Set(
     [/[\w/*](?:[\w./*-]*\w)?/g, /[\w*](?:[\w.*-]*\w)?/g, /[\w-]+/g].flatMap((each) => text.match(each) ?? []),

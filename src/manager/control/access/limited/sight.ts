@@ -45,6 +45,7 @@ export class Sight {
   hasStack(stack: string | undefined): boolean {
     if (!stack || isStackPattern(stack)) return false;
     if (this.#stacks.includes(stack)) return true;
+    // A pattern such as `shop-pr-*` covers only previews, and not an ordinary stack whose name happens to match.
     return patternsFor(this.#stacks, stack).length > 0 && previewOf(this.view, stack) !== undefined;
   }
 
@@ -77,13 +78,14 @@ export class Sight {
   /** Takes a volume, a copy of one, a directory or the id of a backup. `label`: the stack in a copy's labels. */
   hasVolume(input: string, label?: string): boolean {
     const name = parseCopyName(input)?.volume ?? input;
+    // The backup of a project's files has the id `@files:STACK`.
     if (isCheckoutId(name)) return this.hasStack(name.slice(checkoutIdOf("").length));
     if (this.#isShared(`volume=${name}`)) return true;
     const stack = label ?? stackOfVolume(this.view, name);
     return stack ? this.hasStack(stack) : this.hasPrefixOf(name);
   }
 
-  /** Whether the longest stack that the name starts with is one of these. */
+  /** Whether the name's prefix is one of the credential's stacks. The longest wins: `shop_x_db` belongs to `shop_x`. */
   hasPrefixOf(name: string): boolean {
     const claimants = [...stacksIn(this.view), ...this.#stacks].filter((stack) => name.startsWith(`${stack}_`));
     return this.hasStack(claimants.sort((a, b) => b.length - a.length)[0]);

@@ -11,8 +11,8 @@ import { type PayloadKind, payloadName, stackIn, stackOf } from "../../../../mod
 import { filteredView, type RowFilters, type TableName, type View } from "../../../../store/index.ts";
 import { Sight } from "./sight.ts";
 
-/** The tables that decide whose a row is. */
-const deciding: readonly TableName[] = [
+/** The tables that decide which stack a row belongs to. */
+const ownershipTables: readonly TableName[] = [
   "service",
   "revision",
   "stack",
@@ -24,9 +24,10 @@ const deciding: readonly TableName[] = [
 ];
 
 export function limitedView(whole: View, credential: Credential): View {
-  return filteredView(whole, (view) => filtersFor(new Sight(view, credential)), deciding);
+  return filteredView(whole, (view) => filtersFor(new Sight(view, credential)), ownershipTables);
 }
 
+/** Each filter returns the row as the credential may see it, or false to hide it. */
 function filtersFor(sight: Sight): RowFilters {
   const { view } = sight;
   const ofStack = <Row extends { readonly id: string }>(row: Row) => sight.hasStack(row.id) && row;
@@ -71,6 +72,7 @@ function filtersFor(sight: Sight): RowFilters {
     mountedFolder: ofVolume,
     backup: ofVolume,
     journalEvent: (row) => (sight.hasStack(row.stack) || isAboutHosts(row)) && row,
+    // Marks are the journal's own bookkeeping. Those named `ran/ID` belong to a service.
     journalMark: (row) => (row.head !== undefined || row.id === "ran/" || sight.hasService(ranOf(row.id))) && row,
     audit: (row) => pages.getOrInsertComputed(row, () => withOwnRecords(row, sight)),
   };

@@ -15,7 +15,12 @@ import type { Pool, StoredMember } from "./pool.ts";
 
 const never = new AbortController().signal;
 
-/** `incoming` and `outgoing` have the name that a staging copy's files have. */
+/**
+ * The directories of a *member*: a volume or a directory whose path is a symlink into a pool. In the pool, `home` has
+ * its files (`data`), a copy that moves in (`incoming`), and one that a restore fills (`next`). Beside its path, `side`
+ * has the original directory (`former`), and a copy that moves out (`outgoing`). `incoming` and `outgoing` have the
+ * name that a staging copy's files have.
+ */
 export function pathsOf(pool: Pool, { id, path, home: retired }: Pick<StoredMember, "id" | "path" | "home">) {
   const home = retired ? join(pool.mountPath, retired) : join(pool.live, keyOf(id));
   const side = `${path}.skep-pool`;
@@ -128,6 +133,8 @@ async function removeTree(path: string): Promise<void> {
 /** Makes a member's directory in the pool. Only those may enter it who may reach the member's own path. */
 export async function makeHome(home: string, path: string): Promise<void> {
   const parents = await Promise.all(withParents(dirname(path).replace(/^\/$/, "")).map((each) => stat(each)));
+  // `closed` are the parents that others may not enter. The directory takes their owner and group, or root's if they
+  // differ, and is open only to those whom all of them admit.
   const closed = parents.filter(({ mode }) => (mode & 0o001) === 0);
   const shared = (key: "uid" | "gid") =>
     closed.every((each) => each[key] === closed[0]?.[key]) ? closed[0]?.[key] : 0;

@@ -129,6 +129,7 @@ export class Pool {
     const write = (): Promise<void> => {
       const { phase, keptUntilMs } = this.members.find((each) => each.id === id) ?? {};
       const others = this.former.filter((each) => each.id !== id);
+      // A removed member gives up its restore points. One that has moved out keeps them until `keptUntilMs`.
       const former = phase === "removing" ? others : keptUntilMs ? [...others, { id, keptUntilMs }] : this.former;
       return this.#store(
         this.members.filter((each) => each.id !== id),
@@ -205,6 +206,7 @@ export class Pool {
   }
 
   async hasChanged(pointId?: string): Promise<boolean> {
+    // Without `pointId`, the newest point is compared.
     const newest = (await this.points()).findLast(({ id }) => id === (pointId ?? id));
     // The command flushes the pool, and ends its output with the last transaction that has changed the subvolume.
     const script = 'for path; do btrfs subvolume find-new "$path" 9000000000000000000; done';
@@ -250,13 +252,15 @@ export class Pool {
     return this.#taking.run(0, take, never);
   }
 
-  /** A former home outlasts its members as a standby. No restore can name its points then. */
+  /**
+   * Deletes all restore points of a pool that lives on only as a standby, without members. No restore can name them.
+   */
   async dropUnreachablePoints(): Promise<void> {
     if (this.members.length + this.former.length > 0) return;
     for (const point of await this.points()) await this.#delete(point);
   }
 
-  /** Keeps a point from expiring. It still gives way to the application. */
+  /** Keeps a point from expiring. It is still deleted if the application's data needs the space. */
   hold({ id }: Point): Disposable {
     this.#read.push(id);
     return { [Symbol.dispose]: () => void this.#read.splice(this.#read.indexOf(id), 1) };

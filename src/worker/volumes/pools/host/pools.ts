@@ -184,9 +184,11 @@ export class HostPools implements Pools {
       throw new SwarmError("InvalidArgument", `${JSON.stringify(name)} is not a valid name of a pool`);
     const size = await measure({ volume: path, signal, isLive: true });
     const bytes = size.bytes + size.files * entryBytes;
+    // With `bytesMax`, the data is small and unused, so `switch` copies it all, and no pass is made here.
     const isAtOnce = Number.isFinite(bytesMax);
     if (bytes > bytesMax || (isAtOnce && this.#transfers.has(id))) return false;
     const transfer = await this.#begin(id, moveId);
+    // A pool's name moves the data into that pool, and an empty name moves it out of its pool.
     if (name !== "") {
       const obstacle = isBindDirectory(id) ? await this.obstacleOf(id) : "";
       if (obstacle || this.#find(id))
@@ -249,7 +251,8 @@ export class HostPools implements Pools {
           renameSync(outgoing, member.path);
         }
         for (const directory of [side, dirname(member.path)]) await flush(directory);
-        // An empty directory would pass for one that has replaced the link.
+        // Record that the pool's copy is obsolete, which is what `copying` means without a transfer. Otherwise an empty
+        // directory would pass for one that has replaced the link.
         if (!isEntering) await pool.put({ ...member, phase: "copying", keptUntilMs });
       } finally {
         await this.#files.discard({ volume: id, moveId: transfer.moveId }, undefined, never);
@@ -310,6 +313,7 @@ export class HostPools implements Pools {
       await promoteInPool(pool, promotion, this.#log);
       for (const id of ids) await this.#settle(id);
     };
+    // Takes the locks of all members, in sorted order, and then runs `work`.
     await ids.reduceRight((inner, id) => () => this.#locked(id, inner), work)();
   }
 
@@ -367,6 +371,7 @@ export class HostPools implements Pools {
       const { pool, member } = this.#find(id) ?? {};
       if (!pool || !member) return;
       await rm(member.path, { force: true });
+      // In this phase, and without a transfer, the repair deletes the pool's copy and forgets the member.
       await pool.put({ ...member, phase: "copying" });
       await this.#settle(id);
     });

@@ -52,6 +52,7 @@ export class SpaceWatch {
   readonly #growth = new Semaphore(() => 1);
   #timer: NodeJS.Timeout | undefined;
   #last: { readonly usedBytes: number; readonly contentBytes: number; readonly atMs: number } | undefined;
+  /** The forecast: what a fast writer is about to add. */
   #comingBytes = 0;
   /** What Btrfs has assigned to chunks. */
   #assignedBytes = 0;
@@ -202,6 +203,9 @@ export class SpaceWatch {
     return this.#growth.run(0, grow, never);
   }
 
+  /**
+   * Deletes restore points in the background. Spare ones are those that may be deleted although the pool could grow.
+   */
   #giveWay({ onlySpare = false, pausesWriters = false }): void {
     this.#dropping ??= this.#dropPoints(onlySpare)
       .catch(() => undefined)

@@ -61,6 +61,7 @@ async function lookInto(mountPoint: string): Promise<Omit<ForeignDirectory, "nam
 
 async function* pack(path: string, { realPath, skipped, foreign }: PathSurvey, signal: AbortSignal): Bytes {
   const isFile = (await lstat(realPath)).isFile();
+  // Names the members after the mounted path: `./a` in /srv/shop becomes `srv/shop/a`.
   const rename = `--transform=s|^${isFile ? ".*" : "\\."}|${path.slice(1).replace(/[|&\\;]/g, "\\$&")}|S`;
   const flags = [
     "--format=posix",

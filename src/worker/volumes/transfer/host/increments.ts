@@ -19,7 +19,10 @@ import { emptyDirectory, requireCommitted, sidePath, sparseParentOf, treePath } 
 
 /** The space of a directory or a link. */
 const blockBytes = 4_096;
-/** Bounds the memory of the search for lookalikes. More changed files count as having one. */
+/**
+ * Bounds the memory of the search for *lookalikes*: changed files that have kept their length and mtime, so that restic
+ * would skip them. With more changed files, one is assumed to exist.
+ */
 const searchedMax = 100_000;
 /** `all`: the listing at the backup's moment. A backup in place has none. */
 const names = { note: "note", trusted: "trusted", all: "all" } as const;
@@ -64,6 +67,9 @@ export class HostIncrements implements Increments {
     }
   }
 
+  /**
+   * Describes a staging copy in which holes stand for the files that are unchanged since the *parent*, the last backup.
+   */
   async sparseCopyOf(staging: EngineVolume, { order, signal }: Step): Promise<SparseCopy | undefined> {
     const parentId = await sparseParentOf(staging);
     if (parentId === undefined) return undefined;

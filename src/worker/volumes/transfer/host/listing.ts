@@ -16,7 +16,7 @@ import { type Command, run } from "./programs.ts";
 
 /** Keeps every byte of a name that is not UTF-8. */
 export const encoding = "latin1";
-/** The format in which `find` prints an `Entry`. */
+/** The format in which `find` prints an `Entry`: type, link count, length, inode, ctime, mtime and path. */
 export const recordFormat = "%y %n %s %i %C@ %Ts %p\\0";
 const blockBytes = 512;
 /** A file system may keep a tiny file without a block. */
@@ -79,6 +79,7 @@ export async function measure(place: Omit<Place, "notes">, alsoDo: readonly stri
   const sum = { bytes: 0, files: 0, holeBytes: 0 };
   const add = (record: string): void => {
     const [type, links, blocks, length] = record.split(" ");
+    // A file with several hard links is listed once for each name, so each name counts for its share.
     const share = type === "d" ? 1 : 1 / Math.max(1, Number(links));
     const bytes = Number(blocks) * blockBytes;
     sum.bytes += bytes * share;
