@@ -39,9 +39,13 @@ import type { MountingSpecs } from "./existing-volumes.ts";
 export interface DeployerRule {
   /** Throws PermissionDenied. It passes over an object that does not exist, so that the handler answers. */
   readonly check?: (deployer: Deployer, call: LeaderCall) => void;
-  /** The specs whose volumes the request gives access to. */
+  /**
+   * The specs whose volumes the request gives access to: those that are `stored`, and those that it has `asked` for.
+   */
   readonly specs?: (call: LeaderCall) => MountingSpecs;
 }
+
+// The next four rules are empty. Each only records where the check of its routes happens instead.
 
 /** The control API checks the new row. */
 export const checkedInWrite: DeployerRule = {};
@@ -181,7 +185,10 @@ export const changesSite: DeployerRule = {
 export const changesVolume: DeployerRule = { check: (deployer, { id }) => deployer.requireVolume(id) };
 export const movesVolume: DeployerRule = { check: (deployer, { id }) => deployer.requireVolumeGroup(id) };
 
-/** The state, project files, the choice of the latest backup and the cost of a check are an admin's. */
+/**
+ * A deployer may back up only volumes that it names. The swarm's state and project files need an admin, as do `Accept`,
+ * which changes what counts as the latest backup, and `Check`, which reads all backup data.
+ */
 export const backsUpVolumes: DeployerRule = {
   check(deployer, { request }) {
     const body = readBody(request, "BackupRunRequest");

@@ -29,8 +29,11 @@ export interface MountingSpecs {
 const askMs = 5_000;
 const retryMs = 250;
 
+/** Throws PermissionDenied if a node has a volume of these specs that the deployer may not mount. */
 export async function requireExistingVolumes(call: LeaderCall, { stored, asked }: MountingSpecs): Promise<void> {
   const { rights, control } = call;
+  // A name with a template is a pattern, and `head` is its fixed start. A volume that is granted by name needs no
+  // check.
   const namesIn = (specs: readonly ServiceSpec[]): readonly NamePattern[] =>
     specs
       .flatMap(volumesOf)
@@ -65,6 +68,7 @@ async function askNodes(
       throw new SwarmError("Unavailable", "this request must be handled by the swarm leader: try again");
     const missing = answers.find((each) => each.unanswered && takesTasks(each.node));
     if (missing?.unanswered === undefined) return answers;
+    // Only a node that is not connected is waited for, because it may be about to reach a new leader.
     if (missing.unanswered.kind !== "away" || clock.monotonic() >= endMs) {
       throw new SwarmError(
         "Unavailable",

@@ -1,5 +1,5 @@
-// The engine as a limited credential reads it. It has the containers of the credential's services, with their images,
-// networks and volumes. Any other object is answered like one that does not exist, and any other path is refused.
+// The engine as a credential that is limited to some stacks sees it: their containers, images, networks and volumes.
+// Any other object is answered like one that does not exist, and any other path is refused.
 
 import { isNameOfStoredImage, singleChunk } from "../../base/index.ts";
 import { type Json, JsonNumber, JsonObject, parseJson, printJson } from "../../docker/index.ts";
@@ -14,7 +14,7 @@ import { overlayLabel } from "../swarm-ids.ts";
 const serviceLabel = "com.docker.swarm.service.id";
 const notCounted: Rule = () => new JsonNumber("-1");
 
-/** `view`: the limited view. */
+/** `sight` tells which objects the credential may see, and `view` is the store with only those objects. */
 export function limitedEngine(engine: EngineHttp, sight: Sight, view: View): EngineHttp {
   const hasContainer = (labels: Json | undefined): boolean => sight.hasService(textAt(labels, serviceLabel));
   const hasVolume = (json: Json): boolean =>
@@ -108,6 +108,7 @@ export function limitedEngine(engine: EngineHttp, sight: Sight, view: View): Eng
       case "GET /info":
         return changed(
           request,
+          // These count the objects of all stacks. `N[FGE]` is NFd, NGoroutines and NEventsListener.
           fields((name) => (/^(Containers|Images|N[FGE])/.test(name) ? () => new JsonNumber("0") : keep)),
         );
       case "GET /events":
@@ -149,4 +150,5 @@ function textAt(json: Json | undefined, ...path: readonly string[]): string {
   return typeof value === "string" ? value : "";
 }
 
+/** `nginx:1.27@sha256:…` gives `nginx`. */
 const repositoryOf = (image: string): string => image.replace(/(:[^/@]*)?(@.*)?$/, "");

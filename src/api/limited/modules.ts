@@ -23,8 +23,10 @@ import { limitedEngine } from "./engine.ts";
 
 export class LimitedSwarm {
   readonly shared: SharedState;
+  /** `#sight` tells which objects the credential may see, and `#view` is the store with only those objects. */
   readonly #sight: Sight;
   readonly #view: View;
+  /** The limited control API by the *whole*, unrestricted one. `#wholes` is the reverse. */
   readonly #controls = new WeakMap<Control, Control>();
   readonly #wholes = new WeakMap<Control, Control>();
 
@@ -49,7 +51,7 @@ export class LimitedSwarm {
     return control;
   }
 
-  /** `sent`: the text of the request. */
+  /** Hides the names of other stacks' objects in a response. A name that the request itself has `sent` stays. */
   hideOthers(text: string, sent = (): string => ""): string {
     return withoutForeignNames(text, this.#sight.view, this.#view, sent);
   }
@@ -77,7 +79,10 @@ export class LimitedSwarm {
     });
   }
 
-  /** Its functions read only the view that they get. But where a task fits depends on the load of all stacks. */
+  /**
+   * The functions that explain and plan read only the view that they get. But where a task fits depends on the load of
+   * all stacks. So two of them get the whole store, and the names of others are hidden in their results.
+   */
   #insight(insight: Insight): Insight {
     const { view: whole, credential } = this.#sight;
     const hidden = <T>(value: T): T => JSON.parse(this.hideOthers(JSON.stringify(value))) as T;

@@ -73,6 +73,7 @@ async function exportStack(call: LeaderCall, withSecrets: boolean): Promise<ApiR
   const withContent = (wanted: string) =>
     sources.flatMap(({ id, content, nodeId = "" }) => (content === wanted ? { id, nodeId } : []));
   const data = withContent("data");
+  // A directory with data gets its own archive, so the archive of the project files around it leaves it out.
   const apart = data.map(({ id }) => id).filter(isBindDirectory);
   const request = { data, files: withContent("files"), apart, isStopped: stack.isStopped, confirm };
   const fromNodes = leaderPart(call, "archives").export(request, call.request.closed());
@@ -87,6 +88,7 @@ async function exportStack(call: LeaderCall, withSecrets: boolean): Promise<ApiR
   return { ...answer, logFields: [{ name: stack.name }] };
 }
 
+/** Streams the description, the nodes' archives and the images' blobs. An empty piece ends each. Results come last. */
 async function* allEvents(described: StackExport, fromNodes: AsyncIterable<Event>, call: LeaderCall) {
   const piece = (value = new Uint8Array()): Event => ({ $case: "bytes", value });
   const json = bytesOf(JSON.stringify(described));

@@ -43,6 +43,7 @@ export interface SurveyRequest {
   readonly measure: boolean;
 }
 
+/** Lists each volume with its copies on all nodes. A directory is looked for only on the nodes that its row names. */
 export async function survey(call: LeaderCall, { names, measure }: SurveyRequest): Promise<SwarmVolumeList> {
   const { view } = call.control;
   const volumes = requireNodeVolumes(call);
@@ -116,6 +117,7 @@ export async function removeCopies(
   asked: readonly SwarmVolumeCopy[],
   surveyed: readonly SwarmVolume[],
 ): Promise<VolumeRemoval> {
+  // A deployer may not delete the ways back to earlier data, such as set-aside copies.
   const copies = asked.filter((copy) => !keptForAdmin(call, copy));
   const directories = copies.filter(({ Name }) => isBindDirectory(Name));
   const volumes = copies.filter(({ Name }) => !isBindDirectory(Name));
@@ -142,6 +144,7 @@ export async function removeCopies(
   };
 }
 
+/** Describes the removals for the volumes' rows, which must know whether a node still has an older, set-aside copy. */
 function removalsOf(removed: readonly SwarmVolumeCopy[], surveyed: readonly SwarmVolume[]): readonly RemovedCopy[] {
   const keyOf = ({ Name, Node }: SwarmVolumeCopy): string => `${Node.ID} ${parseCopyName(Name)?.volume ?? Name}`;
   const gone = new Set(removed);

@@ -34,6 +34,7 @@ export function backupText({ Backup }: VolumeOverview, nowMs: number): string {
   return Backup.Scheduled ? age : `${age}, now off`;
 }
 
+/** Yields an event for each change since `old`. A volume's *home* is the node that has its data. */
 export function* volumeNotes(
   old: VolumeOverview | undefined,
   { Home, Move, Failure, Warning }: VolumeOverview,

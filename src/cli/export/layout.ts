@@ -27,6 +27,7 @@ export interface Manifest {
 export const blobName = (digest: string): string => `images/blobs/${digest.replace(":", "/")}`;
 
 export class Layout implements ExportLayout {
+  /** The path in the archive, by the source of each mount. */
   readonly paths = new Map<string, string>();
   /** The images of project files that the managers have, each with its path and the numeric user of its service. */
   readonly sent: { readonly image: string; readonly path: string; readonly user: string }[] = [];
@@ -38,6 +39,7 @@ export class Layout implements ExportLayout {
     this.#stack = stack;
     for (const { Name, Content, Parent } of stack.Sources) {
       if (!Name.startsWith("/") || Content === "omitted") continue;
+      // A directory inside another exported one keeps its place there, as `files/app/uploads` does in `files/app`.
       const outer = Content === "empty" ? [...this.paths.keys()].find((each) => isWithin(Name, each)) : Parent;
       const rest = withPlainSlashes(Name).slice(withPlainSlashes(outer ?? "").length);
       this.paths.set(Name, outer ? `${this.paths.get(outer)}${rest}` : this.#newPath("files", Name));
@@ -45,6 +47,7 @@ export class Layout implements ExportLayout {
     for (const { Spec } of stack.Services)
       for (const { Type, Source = "", Files } of mountsOf(Spec)) {
         const user = Spec.TaskTemplate.ContainerSpec?.User ?? "";
+        // A read-only mount of uploaded project files is an image mount in the spec.
         const isCopy = Type === "image" && namesSentFiles(Source);
         if (isCopy && !this.paths.has(Source))
           this.paths.set(Source, this.#newPath("files", Source.replace(/@.*/, "")));

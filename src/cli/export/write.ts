@@ -101,6 +101,7 @@ async function* nodeFiles(archive: Bytes, source: string, path: string): AsyncGe
   }
 }
 
+/** Yields the project files that a deploy has uploaded, which are downloaded from the managers. */
 async function* sentFiles({ image, path, user }: Layout["sent"][number], stack: string, context: CommandContext) {
   const contents = await downloadContents({ name: image, stack }, context);
   if (contents === undefined) throw new CliError(`the managers no longer have the project files ${image}`);

@@ -8,6 +8,7 @@ import { type Value } from "./value.ts";
 
 export async function convertHostAccess(service: Value, scope: Scope): Promise<HostAccess> {
   const devices = service.at("devices").items;
+  // A source with `=` is no path, but the CDI name of a device, such as `nvidia.com/gpu=all`.
   const isFile = (device: Value): boolean => device.at("source").text?.includes("=") !== true;
   const named = devices.filter((device) => !isFile(device)).map((device) => device.at("source").text ?? "");
   const reserved = service.at("deploy").at("resources").at("reservations").at("devices").items;
@@ -47,6 +48,7 @@ function convertDeviceRequest(request: Value, implied: readonly string[]): Devic
   });
 }
 
+/** `service:NAME` and `container:NAME` are no access to the host. They make a sidecar, which sharing.ts converts. */
 function convertNamespace(mode: Value): string | undefined {
   return namesAnother(mode) ? undefined : mode.text;
 }

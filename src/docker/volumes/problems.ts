@@ -20,7 +20,7 @@ export interface CopyPlace {
   readonly hostname: string;
 }
 
-/** Lists a volume's problems. The worst problem comes first. */
+/** Lists a volume's problems, the worst first. Its *home* is the node that has its data. */
 export function problemsOfVolume(record: Facts, circumstances: Circumstances): readonly VolumeProblem[] {
   const { nowMs, hasSnapshot, leftBehind: copies } = circumstances;
   return [lostHome(record, nowMs, hasSnapshot), leftBehind(record, copies), failedMove(record)].flatMap(

@@ -41,6 +41,8 @@ export function encodeVolumeRecord(
     [...new Set(ids)].flatMap((nodeId) => (nodes.get(nodeId) ? encodeVolumeNode(nodeId, nodes) : []));
   const nodesWith = (cause: Cause) =>
     encodeNodes(copies.flatMap(({ nodeId, causes }) => (causes.includes(cause) ? nodeId : [])));
+  // `abandoned`: nodes that may have data that was given up as lost, and were not examined since. `newer`: their copies
+  // have writes that a restore has left behind. `split`: replicas have written copies of their own there.
   const abandoned = encodeNodes(nodesToExamine(withSuspects(row, nodes)));
   const newer = nodesWith("loss");
   const split = nodesWith("replica");
@@ -81,11 +83,13 @@ export function encodeVolumeRecord(
   return { ...record, Problems: problemsOfVolume(record, { nowMs, hasSnapshot, leftBehind }) };
 }
 
+/** Describes what is left if the volume's *home*, the node with its data, is down, was removed or has lost the data. */
 function encodeLoss(row: Volume, nodes: NodeTable): Pick<VolumeRecord, "Loss" | "Rejoined" | "Stale"> {
   const home = nodes.get(row.home);
   const isUp = home !== undefined && home.status?.state !== NodeState.DOWN;
   if (row.home === "" || (isUp && !isCopyLost(row))) return {};
   const sinceMs = millis((home ?? row).meta?.createdAt);
+  // A host that joins again is a new node with the same hostname.
   const [rejoined] = [...nodes.by("hostname", home?.description?.hostname ?? row.hostname)].filter(
     (node) => !isUp && node.status?.state === NodeState.READY && millis(node.meta?.createdAt) > sinceMs,
   );

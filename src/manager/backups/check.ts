@@ -18,7 +18,8 @@ export async function checkRepository(id: string, occasion: CheckOccasion, conte
   const { store, writer, clock, log, target, signal, progress } = context;
   const before = backupRecordOf(store, id).check;
   const isPaused = occasion === "weekly" && downloadsArePaused(before, clock.now());
-  // Only a read of all data can clear a finding.
+  // Downloads pause after the target's download cap was hit. Only a read of all data can clear known damage, so the
+  // check of a damaged repository is postponed.
   if (isPaused && before && isDamaged(before))
     return writer.update((tx) => change(tx, id, () => ({ check: { ...before, at: wallTime(clock.now()) } })));
   const { restoreTest, testError, hasTested, ...wishes } = await testIfDue(id, occasion, isPaused, context);
@@ -47,6 +48,7 @@ export async function checkRepository(id: string, occasion: CheckOccasion, conte
     hasReadAll: subset?.parts === 1,
     hasRun: true,
     failure: textOf(error),
+    // The check has failed, but not because of damaged data, as when the target is unreachable.
     isInconclusive: error !== undefined && !isFinding(error) && !isDamaged(before),
     pruneFailure,
     restoreTest,
@@ -55,7 +57,10 @@ export async function checkRepository(id: string, occasion: CheckOccasion, conte
   await writer.update((tx) => change(tx, id, () => ({ check })));
 }
 
-/** Runs the restore test if it is due, and says what is then left for the check to read. */
+/**
+ * Runs the restore test if it is due, and says what is then left for the check to read: all data on request or after a
+ * new failure of the test, and otherwise a quarter each week, unless a recent test has proven the backup.
+ */
 async function testIfDue(id: string, occasion: CheckOccasion, isPaused: boolean, context: RunContext) {
   const { store, clock, target } = context;
   const before = backupRecordOf(store, id).check;

@@ -14,10 +14,12 @@ export async function saveCheckout(
   context: RunContext,
 ): Promise<LastSnapshot> {
   const { store, target, jobs, clock, random, signal, progress } = context;
+  // This throws if another swarm has taken over the backup target.
   await target.requireClaim(signal);
   const { nodeKeyId, ...numbering } = await beginSnapshot(record, { source: undefined, isEmpty: false }, context);
   const timeMs = Math.floor(clock.now());
-  // A deleted checkout must not replace its own backup. Tasks may empty their data.
+  // Each path that the last backup had must still have files, unless the user accepts the loss. Otherwise a deleted
+  // checkout would replace its own backup. Data paths are exempt, because tasks may empty them.
   const had = record.wantsConfirmation ? [] : (record.last?.paths?.saved ?? []);
   const required = paths.flatMap(({ path, role }) => (role !== "data" && had.includes(path) ? path : []));
   progress("uploading");

@@ -45,12 +45,14 @@ export function decide({ plans, running, mustWait, stateWaitedMs, nowMs }: Situa
   const busy = new Set(running.flatMap((work) => work.plans.map(({ id }) => id)));
   const dueMs = new Map(plans.map(({ id, record, pattern }) => [id, nextRunMs(record, pattern, nowMs) ?? Infinity]));
   const dueOf = ({ id }: BackupPlan): number => dueMs.get(id) ?? Infinity;
+  // A `brief` obstacle only delays a run. Any other rules it out.
   const isBlocked = ({ blocker }: BackupPlan): boolean => blocker !== undefined && blocker.kind !== "brief";
   const allDue = plans.filter((plan) => dueOf(plan) <= nowMs && !busy.has(plan.id));
   const due = allDue.filter((plan) => plan.id !== stateId && !isBlocked(plan)).sort((a, b) => dueOf(a) - dueOf(b));
   const dueIds = new Set(due.map(({ id }) => id));
 
-  // Files come along with any member of their group. A dump loads its database, so it keeps its own schedule.
+  // When one volume of a group is due, the group's other scheduled volumes are saved with it. A dump puts load on its
+  // database, so it runs only when it is due itself.
   const groups = Map.groupBy(
     plans.filter(
       (plan) =>
@@ -72,6 +74,7 @@ export function decide({ plans, running, mustWait, stateWaitedMs, nowMs }: Situa
 
   const state = allDue.find(({ id }) => id === stateId);
   const areVolumesOpen = runs.length + due.length > 0;
+  // A state with a revoked credential that the target lacks is saved at once.
   const mayStateWait = state !== undefined && state.record.revocationRequest === undefined;
   const isStateWaiting = mayStateWait && areVolumesOpen && stateWaitedMs < stateWaitMsMax;
   if (state && !isStateWaiting && !mustWait(stateId)) starts.push(alone("state", state));
@@ -80,6 +83,7 @@ export function decide({ plans, running, mustWait, stateWaitedMs, nowMs }: Situa
   const [unchecked] = plans
     .filter(({ id, record }) => isCheckDue(record, nowMs) && !taken.has(id) && !dueIds.has(id) && !mustWait(id))
     .sort((a, b) => millis(a.record.check?.at) - millis(b.record.check?.at));
+  // No check starts while a backup of the state has failed or is requested, because the target may be unreachable.
   const isTargetInDoubt = plans.some(({ id, record }) => id === stateId && (record.failure || hasOpenRequest(record)));
   if (unchecked && !isTargetInDoubt && !running.some(({ kind }) => kind === "check"))
     starts.push(alone("check", unchecked));

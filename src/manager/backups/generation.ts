@@ -48,17 +48,24 @@ export function nextNumbering(record: BackupRecord, found: FoundData, snapshots?
   const highest = (field: keyof Known): number =>
     snapshots?.reduce((most, each) => Math.max(most, each[field]), 0) ?? 0;
   const number = Math.max(record.number, highest("number")) + 1;
+  // If the repository has earlier snapshots, unknown data must not become the latest backup without the user's consent.
   const mayHideBackups = snapshots?.length !== 0 && !found.isConfirmed;
   // A higher generation in the repository is from a time that this record does not know.
   if (continuesGeneration(record, found) && highest("generation") <= record.generation)
     return { generation: record.generation, number, isUnconfirmed: record.isUnconfirmed && mayHideBackups };
+  // A new generation needs no confirmation if the data is known: the swarm's own state, or what a restore has put
+  // there.
   const isTrusted =
     (found.source === undefined ? !record.isUnconfirmed : record.isRestored) && isKnownData(record, found);
+  // A restore has already raised the record's generation.
   const generation = Math.max(record.generation + (record.isRestored ? 0 : 1), highest("generation") + 1);
   return { generation, number, isUnconfirmed: !isTrusted && mayHideBackups };
 }
 
-/** Whether the data continues its backups. A volume that somebody has emptied keeps its mark. */
+/**
+ * Whether the data continues its backups. A *mark* tells a volume from a later one with the same name. An emptied
+ * volume keeps its mark, so that case is checked separately.
+ */
 function isKnownData(record: BackupRecord, { source, isEmpty, loss, isDiverged }: FoundData): boolean {
   if (isDiverged) return false;
   if (source === undefined) return true;

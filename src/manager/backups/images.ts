@@ -12,7 +12,10 @@ const rowsPerWrite = 50;
 const checkEveryMs = 2_000;
 const retry = { firstMs: 10_000, maxMs: 600_000 };
 
-/** Makes no snapshot while the newest one has all images, unless that one `hasErased` images too. */
+/**
+ * Makes no snapshot while the newest one has all images. `hasErased`: a stack was just erased, so any existing snapshot
+ * must be followed by one without its images. An image's `holders` are the managers that store it.
+ */
 export async function saveImages(
   target: Target,
   generation: number,

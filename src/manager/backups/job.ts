@@ -26,6 +26,7 @@ export async function runJob(work: Work, modules: JobModules): Promise<void> {
     if (work.kind === "check") for (const { id } of work.plans) await checkIfReachable(id, modules);
     else for (const plan of await save(work, modules)) await followUp(plan, work, modules);
   } catch (error) {
+    // Displaced: another swarm has taken over the backup target, so this one suspends its backups.
     if (!(error instanceof Displaced)) throw error;
     await suspend(error, modules.target, modules);
   }
@@ -47,6 +48,7 @@ async function checkIfReachable(id: string, modules: JobModules): Promise<void> 
 /** Returns the plans that have a new snapshot. */
 async function save(work: Work, modules: JobModules): Promise<readonly BackupPlan[]> {
   const { store, writer, clock, log, locks, signal, leadership, pacing, runs } = modules;
+  // `point` is set if the run takes a deploy's restore point. With `at`, only its upload is left.
   const startMs = work.point?.at ? millis(work.point.at) : clock.now();
   const open = new Map(work.plans.map((plan) => [plan, surroundingsOf(store, plan)]));
   const saved: BackupPlan[] = [];
@@ -101,12 +103,14 @@ async function fail(
 ): Promise<void> {
   const { writer, clock, log, signal, pacing, runs } = modules;
   if (signal.aborted || isLeadershipLost(error)) throw error;
+  // No task waits for this restore point any longer.
   if (error instanceof Withdrawn) return;
   const reason = messageOf(error);
   // Somebody may have removed the repository, or the nodes' key.
   const isUnprepared = record.isPrepared && (isKind(error, "NotFound") || isKind(error, "PermissionDenied"));
   if (isUnprepared) await writer.update((tx) => change(tx, id, () => ({ isPrepared: false })));
-  // A repeated run would save the data that the deploy has migrated by now.
+  // Only a restore point that was already copied has `keepsCopy`. If that is true, its upload is retried. The run
+  // itself is never repeated, because it would save the data that the deploy has migrated by now.
   const mayRepeat = keepsCopy === undefined && (hasChanged || isUnprepared || isKind(error, "Aborted"));
   if (keepsCopy || (mayRepeat && pacing.mayRepeat(id))) return log.info("backup interrupted", { name: id, reason });
   const cause = {
@@ -123,13 +127,14 @@ async function fail(
   log.warn("backup failed", { name: id, reason });
 }
 
+/** After a new snapshot, runs the checks that a user has asked for, and deletes the expired snapshots. */
 async function followUp(plan: BackupPlan, { point }: Work, modules: JobModules): Promise<void> {
   const { writer, pacing } = modules;
   if (plan.record.wantsCheck || plan.record.wantsRestoreTest) {
     await checkRepository(plan.id, plan.record, modules);
     await writer.update((tx) => answer(tx, plan.record));
   }
-  // The next deploy or a rollback would wait for it.
+  // Nothing expires after a restore point, because the next deploy or a rollback would have to wait for the deletion.
   if (point) return;
   if (plan.record.forgetFailure || pacing.mayForget(plan.id)) await forgetExpired(plan, modules);
 }

@@ -154,6 +154,7 @@ export class BackupLoop extends LeaderLoop<BackupModules> implements ScheduledBa
     const plans = backupPlansOf(store).filter(({ id }) => store.table("backup").get(id));
     const running = this.#jobs.running.map(({ work }) => work);
     const mustWait = (id: string): boolean => locks.has(id) || this.#pacing.isBackingOff(id);
+    // The restore points of deploys go first. Their volumes are `reserved`, and other work on those is cancelled.
     const { reserved, failures, ...points } = decidePoints(store, { plans, running, mustWait });
     const isInTheWay = ({ work }: Job): boolean => !work.point && work.plans.some(({ id }) => reserved.has(id));
     this.#jobs.cancel(new SwarmError("Aborted", "a deploy or a rollback needs the volume"), isInTheWay);

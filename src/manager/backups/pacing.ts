@@ -61,6 +61,7 @@ export class Pacing {
     this.#comparedAtMs.set(id, this.#clock.now());
   }
 
+  /** Whether it is time to delete expired snapshots again. A true result starts the next interval. */
   mayForget(id: string): boolean {
     if (this.#isRecent(this.#forgotAtMs.get(id))) return false;
     this.#forgotAtMs.set(id, this.#clock.now());

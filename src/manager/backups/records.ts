@@ -51,6 +51,7 @@ export function upToDate(view: View, plan: BackupPlan, nowMs: number): BackupRec
   // A converted volume and a checkout's directory have data from the start, so their first backup does not wait.
   const isUrgent = pattern && !record.handledUntil && (formerDirectoryOf(view, id) || row?.provisionalHome);
   const requested = record.requested + (isUrgent ? 1 : 0);
+  // A shorter retention takes effect only after a delay, so that a deployer's stolen credential deletes no backups.
   const formerKeep = isOpenToDeployers(view, service) && formerKeepOf(record, labels, nowMs);
   const stack = service && mayWrite(view, "backup.stack") ? (stackOf(specOf(view, service)) ?? "") : record.stack;
   const isStopped = mayWrite(view, "backup.isStoppedByDeployer") ? isStoppedByDeployer(view, plan, nowMs) : undefined;
@@ -76,7 +77,7 @@ function isOpenToDeployers(view: View, service: BackupPlan["service"]): boolean 
   return service.confinement !== undefined || [...view.table("credential").all()].some(mayChange);
 }
 
-/** The copy that a volume's backups continue. */
+/** The copy that a volume's backups continue: its node, and the *mark* that tells it from a later one of that name. */
 function sourceOf({ source }: BackupRecord, row: BackupPlan["row"]): BackupRecord["source"] {
   // A move or a restore makes a copy whose mark comes a moment later. If that copy is lost first, nothing continues it.
   if (source === undefined || source.mark !== "") return source;
@@ -116,6 +117,7 @@ export function recordSuccess(tx: Transaction, begun: BackupRecord, last: LastSn
     handledUntil: wallTime(startMs),
     check: check ?? RepositoryCheck.fromPartial({ at: last.at }),
   }));
+  // The swarm's state has this record, so the state is saved again too.
   if (begun.id !== stateId) requestStateRun(tx);
   if (!begun.wantsCheck && !begun.wantsRestoreTest) answer(tx, begun);
 }
@@ -143,7 +145,7 @@ export function storedText(message: string): string {
   return truncate(message, messageMax);
 }
 
-/** A request that came during the run stays open, with its wishes. */
+/** Marks the requests from before the run as answered. One that came during the run stays open, with its options. */
 export function answer(tx: Transaction, begun: BackupRecord): void {
   change(tx, begun.id, ({ requested, answered }) => ({
     answered: Math.max(answered, begun.requested),

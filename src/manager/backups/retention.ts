@@ -20,12 +20,16 @@ export interface Retention {
   readonly periodMs: number;
 }
 
-/** `snapshots`: oldest first. Keeps all of two days, and then the last of each day in UTC. */
+/**
+ * `snapshots`: oldest first. Keeps all of two days, and then the last of each day in UTC. Only the current
+ * *generation*, the series of snapshots of the same data, expires.
+ */
 export function expiredSnapshots(
   snapshots: readonly Pick<BackupSnapshot, "id" | "generation" | "timeMs" | "isIncidental">[],
   { generation, keepMs, periodMs }: Retention,
 ): readonly string[] {
   const newestFirst = snapshots.filter((each) => each.generation === generation).reverse();
+  // A restore's default never expires. It passes over snapshots that only came along with another service's backup.
   const [latest] = withoutIncidental(newestFirst);
   const expired: string[] = [];
   let ageMs = 0;
@@ -41,8 +45,8 @@ export function expiredSnapshots(
 }
 
 /**
- * The snapshots of stored images that no state from this time on can name, because a newer one existed by then. They age
- * only with new images, so an erased stack's would otherwise stay for good.
+ * The snapshots of stored images that no backup of the swarm's state from the time `ms` on can name, because a newer
+ * one existed by then. They age only with new images, so an erased stack's would otherwise stay for good.
  */
 export function replacedBefore(snapshots: readonly Pick<BackupSnapshot, "id" | "timeMs">[], ms = 0): readonly string[] {
   const newest = snapshots.findLastIndex(({ timeMs }) => timeMs < ms);

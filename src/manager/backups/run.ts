@@ -22,7 +22,10 @@ export interface RunContext extends BackupModules {
   readonly progress: (step: BackupProgress["step"], doneBytes?: number, totalBytes?: number) => void;
 }
 
-/** Stores the snapshot's generation before its first byte, so that a new leader knows where that generation is from. */
+/**
+ * Numbers the next snapshot. A *generation* is a series of snapshots of the same data, and other data starts a new one.
+ * It is stored before the first byte, so that a new leader knows where that generation is from.
+ */
 export async function beginSnapshot(
   { id, wantsConfirmation: isConfirmed }: BackupRecord,
   data: Omit<FoundData, "isConfirmed" | "isDiverged">,
@@ -33,6 +36,8 @@ export async function beginSnapshot(
   const nodeKeyId = await prepareRepository(id, { store, target, signal });
   const continues = continuesGeneration(record, { ...data, isConfirmed });
   const isKnown = record.isPrepared && continues;
+  // Even if the record knows the repository, its snapshots are listed from time to time. Unknown ones show that the
+  // managers' disks were cloned or rolled back, and the record has *diverged*.
   const listed = isKnown && pacing.wasCompared(id) ? undefined : await target.restic.snapshots(repository, signal);
   const isDiverged = continues && hasDiverged(record, listed ?? [], target.settings.claim);
   const found = { ...data, isConfirmed, isDiverged };
@@ -46,7 +51,7 @@ export async function beginSnapshot(
   const loss = isSameCopy ? (data.loss ?? record.loss) : undefined;
   await writer.update((tx) => {
     signal.throwIfAborted();
-    // A move has passed the source on.
+    // The volume has moved to another node, so the record must not name the old copy as its source.
     if (data.source && tx.table("volume").get(id)?.home !== data.source.nodeId)
       throw new SwarmError("Aborted", `volume ${id} was moved during its backup`);
     const gone = snapshots?.length === 0 && { last: undefined, check: undefined };
@@ -89,7 +94,7 @@ export async function forgetExpired({ id, pattern, keepMs }: BackupPlan, context
   const { store, writer, clock, log, target, signal, progress } = context;
   const { generation, isUnconfirmed, check, followsErasure, forgetFailure: before } = backupRecordOf(store, id);
   if (isDamaged(check) || check?.restoreTest?.failure || pattern === undefined) return;
-  // A clone does not know which snapshots of stored images the original needs.
+  // An unconfirmed state may be that of a cloned swarm, which does not know which image snapshots the original needs.
   if (id === stateId && isUnconfirmed) return;
   progress("pruning");
   const error = await errorOf(context, async () => {
@@ -105,6 +110,7 @@ export async function forgetExpired({ id, pattern, keepMs }: BackupPlan, context
       const retention = { generation, keepMs: Math.max(keepMs, heldMs), periodMs: periodMs(pattern, clock.now()) };
       const old = new Set([...expiredSnapshots(snapshots, retention), ...replacedBefore(snapshots, oldestStateMs)]);
       const expired = [...old].filter((each) => !needed.has(each));
+      // After a stack's erasure, the image snapshots that no remaining state can name are deleted too.
       if (followsErasure)
         oldestStateMs = Math.min(...snapshots.flatMap((each) => (old.has(each.id) ? [] : each.timeMs)));
       if (expired.length === 0) continue;

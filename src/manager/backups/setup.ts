@@ -19,10 +19,14 @@ import { Target } from "./target.ts";
 
 interface Found extends TargetProbe {
   readonly newestClaim?: BackupSnapshot | undefined;
-  /** The stored claim is the target's newest. */
+  /** Whether the target's newest *claim*, its record of which swarm may write to it, is this swarm's. */
   readonly isOwn?: boolean;
 }
 
+/**
+ * Finds out what the target holds, without changing it. `empty`: no repository. `locked`: it needs another recovery
+ * key. `free`: it is this swarm's, or has no saved state. `taken`: it has the state of another swarm.
+ */
 export async function probeBackupTarget(
   request: SetupRequest,
   modules: BackupModules,

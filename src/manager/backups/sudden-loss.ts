@@ -22,6 +22,7 @@ export type Contents = Omit<SnapshotContents, "generation">;
 
 /** Sums up what a node has found. `ages` is absent for a dump. */
 export function contentsOf(bytes: number, ages?: FileAges): Contents {
+  // Hardly any file is older than the last backup, as when a database has been initialized again.
   const isRewritten = ages !== undefined && ages.older <= lossSurvivorsMax;
   return { bytes, hasManyFiles: (ages?.all ?? 0) >= manyFiles, isRewritten };
 }
@@ -42,6 +43,7 @@ export function suddenLoss(
   const before = baselineOf(record, isDump);
   if (before === undefined) return undefined;
   const isRewritten = before.hasManyFiles && now.isRewritten;
+  // The data has shrunk to less than half, or nearly all of its many files were replaced.
   const isLost = now.bytes < leastBytes(record, isDump, nowMs) || (isRewritten && !cleanupOf(record, nowMs)?.rewrites);
   return isLost ? { beforeBytes: before.bytes, bytes: now.bytes, isRewritten, isDump } : undefined;
 }

@@ -48,11 +48,14 @@ export class Target {
     return restic;
   }
 
-  /** `id`: of a record. */
+  /** `id` says what is backed up, such as a volume's name or `@state`. */
   repositoryOf(id: string): Repository {
     return this.#repository(repositoryNameOf(id));
   }
 
+  /**
+   * Each snapshot in this repository is a *claim* by the swarm in its `writer`. Only the newest claimant may back up.
+   */
   get claims(): Repository {
     return this.#repository(claimsRepositoryName);
   }
@@ -78,7 +81,9 @@ export class Target {
     return (await this.#listClaims(signal)).at(-1);
   }
 
-  /** Resolves with the snapshot's id. */
+  /**
+   * Writes this swarm's claim, and resolves with its snapshot's id. Claims are ordered by `generation`, then `number`.
+   */
   async claim(generation: number, signal: AbortSignal, number = generation): Promise<string> {
     const bytes = singleChunk(Buffer.from(`${this.settings.claim}\n`));
     const labels = { [swarmLabel]: this.#swarmId };
@@ -116,6 +121,7 @@ export class Target {
     const newest = claims.at(-1);
     if (newest?.writer === this.settings.claim) return;
     const ownAt = claims.findLastIndex(({ writer }) => writer === this.settings.claim);
+    // A later claim with this swarm's ID is from a swarm that was restored from this one's backups.
     const successors = claims.filter(
       ({ labels }, at) => ownAt >= 0 && at > ownAt && labels[swarmLabel] === this.#swarmId,
     );

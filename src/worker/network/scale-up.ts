@@ -19,10 +19,12 @@ export function isPartOfScaleUp(
   { parts, wantsAnswer }: NetworkChange,
   networks: ReadonlyMap<string, NetworkRows>,
 ): boolean {
+  // A change whose sender waits for this node's response is never delayed.
   return !wantsAnswer && parts.every((part) => onlyAddsBackends(part, networks.get(part.networkId)));
 }
 
 function onlyAddsBackends(part: NetworkPart, network: NetworkRows | undefined): boolean {
+  // `gone`: the node leaves the network. `whole`: all its rows are replaced. `head`: its settings change.
   const changesNetwork = part.gone || part.whole || part.head;
   if (!network || changesNetwork || part.removed.length > 0) return false;
   const started: NetworkEndpoint[] = [];
@@ -34,18 +36,25 @@ function onlyAddsBackends(part: NetworkPart, network: NetworkRows | undefined): 
   const { index } = network;
   return [...Map.groupBy(started, ({ serviceId }) => serviceId)].every(([id, endpoints]) => {
     if (id === "" || !index.isReachable(id)) return false;
+    // An idle endpoint gets no connections yet. If some remain after this change, more tasks are about to start.
     const expectsMore = index.idleCount(id) > endpoints.length;
     return expectsMore && !hasSite(network, id);
   });
 }
 
-/** The names may differ, because they include the container's ID. Only the name server uses them. */
+/**
+ * Whether the endpoint only went from idle to serving. Its DNS names may differ too, because they include the
+ * container's ID, and only the name server uses them.
+ */
 function hasStarted(before: NetworkEndpoint | undefined, after: NetworkEndpoint): boolean {
   if (before?.state !== EndpointState.IDLE) return false;
   return deepEqual({ ...before, state: EndpointState.SERVING, names: after.names }, after);
 }
 
-/** The proxy follows the rows by itself, and expects the balancer to know each task. */
+/**
+ * Whether the HTTP proxy routes to the service. The proxy learns of new tasks at once, and expects the balancer to know
+ * them too, so such a change cannot wait.
+ */
 function hasSite(network: NetworkRows, serviceId: string): boolean {
   return [...network.services()].some((service) => service.id === serviceId && internalPortsOf(service));
 }

@@ -21,7 +21,11 @@ export const noTables: Tables = {
   isolation: undefined,
 };
 
-/** `local`: this host's data-path address. `withGateways` and `withTunnel` complete the tables. */
+/**
+ * Returns the VXLAN, firewall and load balancer entries for the overlay networks, as the leader has described them.
+ * `withGateways` and `withTunnel` complete the tables. `local`: this host's data-path address. `successors`: maps the
+ * former load balancer port of an HTTP route to its present one.
+ */
 export function wantedTables(
   networks: readonly KnownNetwork[],
   local: string,
@@ -57,6 +61,7 @@ export function wantedTables(
   };
 }
 
+/** In a network with IPv6, maps the IPv6 address of each endpoint on another host to its IPv4 address. */
 function remote6Of({ head }: KnownNetwork, remote: NetworkTable["remote"]): Pick<NetworkTable, "remote6"> {
   return head.subnet6 ? { remote6: new Map([...remote.keys()].map((ip) => [ipv6Of(head, ip) ?? "", ip])) } : {};
 }
@@ -70,6 +75,7 @@ export function portRule(port: MeshPort): string {
   return port.hostIp && port.hostIp !== "0.0.0.0" ? `${portFrontend(port)}/${port.hostIp}` : portFrontend(port);
 }
 
+/** Collects what the rules that isolate the ingress network need: its subnet, and the balancers' addresses in it. */
 function isolationOf(ingress: KnownNetwork, { interfaces }: Balancer): IngressIsolation {
   const balancers = [...ingress.endpoints()].filter(isBalancer).map(({ ip }) => ip);
   const { subnet, gateway, vni } = ingress.head;
@@ -82,14 +88,15 @@ function isolationOf(ingress: KnownNetwork, { interfaces }: Balancer): IngressIs
 }
 
 /**
- * Adds to these tables the kernel's entries for networks that this node does not remember. A leader may still name
- * them.
+ * Adds to the `known` tables what the kernel has (`have`) for networks that this node does not remember, so that those
+ * entries are not removed. A leader may still say that the node needs them.
  */
 export function withUnknown(known: Tables, have: Tables): Tables {
   if (!have.firewall) return known;
   const udpPort = known.firewall?.udpPort ?? have.firewall.udpPort;
   const peers = new Set([...have.firewall.peers, ...(known.firewall?.peers ?? [])]);
   const networks = new Map([...have.networks, ...known.networks]);
+  // Only a node that remembers the ingress network has `isolation`. Any other keeps the kernel's published ports.
   const ports = (known.isolation && known.firewall?.ports) || have.firewall.ports;
   return {
     networks,
@@ -106,6 +113,7 @@ export function withUnknown(known: Tables, have: Tables): Tables {
   };
 }
 
+/** The same for the load balancer's frontends: a virtual IP in one network (`vni`), or a published port. */
 function withUnknownFrontends({ networks, balancer, isolation }: Tables, have: Balancer): Balancer {
   if (!balancer.rules) return have;
   const unknown = [...(have.rules?.frontends ?? [])].filter(([frontend]) => {

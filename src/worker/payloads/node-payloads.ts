@@ -21,7 +21,10 @@ export class NodePayloads {
     this.#inherited = new Set(await this.#modules.directory.tasks());
   }
 
-  /** Undefined: the task has no secret and no config. */
+  /**
+   * Undefined: the task has no secret and no config. `directory` is the ID of the task that created the container,
+   * which is an earlier task if this one reuses its container.
+   */
   of(task: TaskAssignment, state: TaskState = TaskState.ASSIGNED, directory = task.id): TaskPayloads | undefined {
     if (!usesPayloads(task.spec?.container)) return undefined;
     // The tasks of one container share a directory, which belongs to the one that may be running.
@@ -32,7 +35,7 @@ export class NodePayloads {
     );
   }
 
-  /** Returns the payloads for the tasks of the same message. */
+  /** Returns the secrets and configs delivered so far. A delivery may span several messages, and ends with `last`. */
   receive(delivery: PayloadDelivery | undefined): PayloadsById {
     const delivered = this.#delivered;
     for (const payload of delivery?.payloads ?? []) delivered.set(payload.id, payload);

@@ -87,7 +87,10 @@ export class ProjectFiles {
     return { uid: this.#root.uid + (ids?.uid ?? 0), gid: this.#root.gid + (ids?.gid ?? 0) };
   }
 
-  /** Fetches the files of the synced directories, whose copies need no owner. */
+  /**
+   * Fetches the files of the *synced directories*: the writable bind mounts into which Skep merges project files. No
+   * container mounts these copies, so they need no owner.
+   */
   async fetchSynced({ task, signal, onProgress }: Omit<TaskSync, "owner">): Promise<void> {
     const turns = new Semaphore(() => downloadsAtOnce);
     const ids = mountsOf(task).flatMap(({ files }) => files || []);
@@ -139,7 +142,10 @@ export class ProjectFiles {
     return (await this.#modules.syncedDirectories?.mayClaim?.(path, seniority)) ?? false;
   }
 
-  /** `writer`: the task's user, if the task may write there. Root writes without being the owner, unless it is confined. */
+  /**
+   * Creates the missing source of a bind mount. `writer`: the task's user, if the task may write there. That user
+   * claims the ownership, except for root, which can write anyway unless the task drops `DAC_OVERRIDE`.
+   */
   async createDirectory(path: string, task: TaskAssignment, writer: Owner | undefined): Promise<void> {
     const isConfined =
       task.spec?.container?.capabilityDrop.some((name) => /^(CAP_)?(ALL|DAC_OVERRIDE)$/i.test(name)) ?? false;
@@ -156,6 +162,7 @@ export class ProjectFiles {
   ): Promise<readonly string[]> {
     signal.throwIfAborted();
     const { copies, syncedDirectories } = this.#modules;
+    // Live tasks may come from different deploys. The latest deploy's version of the files comes first.
     const [desired = own, ...older] = this.claims.versionsAt(path);
     const ids = [desired];
     async function* otherVersions(): AsyncGenerator<string> {
@@ -212,7 +219,10 @@ export class ProjectFiles {
   }
 }
 
-/** By the path of each synced directory. Where the leader names no version, the task claims its own with this order. */
+/**
+ * The version of the files that the task wants in each synced directory, by path. Among several tasks, the highest
+ * `order` wins. Where the leader names no version, the task wants that of its own spec, with the given order.
+ */
 export function claimedVersionsOf(task: TaskAssignment, order: number): ReadonlyMap<string, ClaimedVersion> {
   const claimOf = (path: string, version: string) =>
     task.files.find((each) => each.path === path) ?? { version, order };

@@ -18,7 +18,11 @@ const dataTypes = "text/(plain|csv)|application/json(-patch[+]json)?";
 /** Lines of the frontend `sites`, or of its backend `hop`. */
 export const gzipLines = ["filter compression", "compression algo gzip", `compression type ${typeMark}`];
 
-/** Lines of the backends that lead to the hop. */
+/**
+ * Lines of the backends that lead to the *hop*, the Unix socket from the frontend `sites` to the frontend `routes`.
+ * They pass on the client's offer of gzip, and remove both marks where they must not appear: the ETag's suffix from a
+ * request, and the type's prefix from a response. A compressed response's `"abc"` becomes `W/"abc-skepgz"`.
+ */
 export const compressingLines = [
   `http-request del-header ${offer}`,
   `http-request set-header ${offer} %[fc_http_major] if { req.hdr(accept-encoding) -m sub -i gzip }`,
@@ -31,7 +35,7 @@ export const compressingLines = [
 /** Rules for `http-request` in the frontend `routes`. */
 export const offerRules = [`set-var(txn.gzip) req.fhdr(${offer})`, `del-header ${offer}`];
 
-/** Returns the lines of a backend whose responses may be compressed. */
+/** Returns the lines of a backend whose responses may be compressed. `version` is 300 for HAProxy 3.0. */
 export function markingLines(version: number): readonly string[] {
   const isOf = (types: string): string => `{ res.fhdr(content-type) -m reg -i '^(${types}) *(;|$)' }`;
   const length = "res.hdr_val(content-length)";

@@ -54,6 +54,10 @@ export const placeholderFile = "placeholder.pem";
 export const controlFile = "control.sock";
 /** All processes share this directory. It has only the sockets of the inner frontends. */
 export const jailDirectory = "jail";
+/**
+ * The *hop* is the Unix socket from the frontend `sites`, which accepts clients, to the frontend `routes`, which
+ * applies the rules of the newest process. The requests of a *direct* site skip it.
+ */
 export const hopFile = "hop.sock";
 const retriesFile = "retries.sock";
 export const checkerFile = "check.sock";
@@ -79,12 +83,14 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
   const direct = directSites({ sites: hasFilter(facts) ? sites : [], rules });
   const directNames = new Set(direct.sites.map(({ name }) => name));
   const hopRequest = [...parts.request, ...(compresses ? offerRules : [])];
+  // HAProxy 2.4 has no Lua filters, so its uploads need a backend of their own.
   const relays = relaysUploads(facts);
   const gzip = compresses ? gzipLines : [];
   const closing = hopClosingLines(compresses && facts.version >= 208);
   const hopOver = (options: string) => [...hopLines(facts, options), ...(compresses ? compressingLines : [])];
   const hop = [...hopOver(once), ...closing.hop];
   const retries = (route: ProxyRoute): boolean => usesRetries(route, rules.get(route.serviceId), facts);
+  // These sites reuse the hop's connections for their GETs, because all their routes may repeat a lost request.
   const pooled = new Set(
     sites.filter(({ name, routes: own }) => !directNames.has(name) && own.length > 0 && own.every(retries)),
   );
@@ -300,6 +306,7 @@ function routeLines({ name, routes }: ProxySite): readonly string[] {
   return routes.toSorted((a, b) => b.path.length - a.path.length).map((each) => `${name}${each.path}/ ${packed(each)}`);
 }
 
+/** A route's value in routes.map: its fields, separated by commas. */
 function packed(route: ProxyRoute): string {
   const scheme = route.isPlain ? "plain" : "tls";
   const pathLength = route.path.length;

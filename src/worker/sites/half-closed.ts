@@ -40,6 +40,7 @@ export class HalfClosed {
 /** Returns the proxy's sockets in the output of `ss`. */
 function parseSockets(listing: string) {
   return listing.split("\n").flatMap((line) => {
+    // For example `0 0 LOCAL_IP:41234 PEER_IP:61000 … uid:99 ino:5678`. The first column counts the unread bytes.
     const [, unread, from, to, uid, inode] = /^(\d+) +\d+ +\S+:(\d+) +\S+:(\d+) .*uid:(\d+) ino:(\d+)/.exec(line) ?? [];
     if (inode === undefined || Number(uid) !== proxyUser) return [];
     return { inode, from, to, isIdle: unread === "0" && Number(/ lastrcv:(\d+)/.exec(line)?.[1]) >= halfClosedMs };

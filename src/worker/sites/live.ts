@@ -13,7 +13,10 @@ export const healthRules = [
   `${refuse(200, "ok")} hdr cache-control no-store if ${isHealthCheck}`,
 ];
 
-/** `PORT` leads to the count of its tasks, `PORT/2` to the cookie of the third, and `PORT:COOKIE` to that task's port. */
+/**
+ * Writes the map. `PORT` (`hidden`) is the load balancer's port for a sticky service, and maps to the number of its
+ * tasks. `PORT/2` maps to the cookie of the third task, and `PORT:COOKIE` to the port that reaches only that task.
+ */
 export function liveLines({ isCutOff, tasks }: LiveState): readonly string[] {
   const ofTasks = [...tasks].flatMap(([hidden, all]) => {
     const near = all.filter(({ isDistant }) => !isDistant);
@@ -36,6 +39,7 @@ export function stickyLines(serviceId: string, internalPort: number): readonly s
   const rules = [
     `set-var(txn.task) req.cook(${cookie})`,
     `set-var(txn.port) ${find(":", "task")}`,
+    // Without a valid cookie, a random task is chosen, and the response sets its cookie.
     `set-var(txn.count) str(${internalPort}),map_str(${liveFile}) if !${has("port")}`,
     `set-var(txn.place) rand,mod(txn.count) if ${has("count")}`,
     `set-var(txn.new_task) ${find("/", "place")} if ${has("place")}`,

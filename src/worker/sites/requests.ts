@@ -22,12 +22,13 @@ const listingsMax = 20;
 export class RequestCounter {
   /** The requests of each backend at the last reading. */
   readonly #totals = new Map<string, number>();
-  /** What was passed on so far, by backend and side. */
+  /** What was passed on so far, by backend and *side*: a service's canary tasks, or its other tasks. */
   readonly #taken = new Map<string, SiteRequests>();
   readonly #timer = new ResponseTimer();
 
   /** The requests since the last call. `ask` runs a command of HAProxy's control socket. */
   async take(ask: (command: string) => Promise<string>): Promise<readonly SiteRequests[]> {
+    // The arguments of `show stat` are a proxy, a type (2 for backends, 4 for servers) and a server. -1 means all.
     const backends = parseRows(await ask("show stat -1 2 -1"));
     const busy = backends.filter(({ backend, all }) => sideOf(backend) && all !== (this.#totals.get(backend) ?? 0));
     const servers: Row[] = [];
@@ -38,6 +39,7 @@ export class RequestCounter {
     for (const { backend } of busy) times.set(backend, await this.#timer.take(backend, ask));
     const rows: Row[] = [];
     for (const row of busy) {
+      // HAProxy counts the HTTP/2 streams that Skep's filter resets as errors, but they are not the service's.
       const resets = row.errors > 0 ? await resetsOf(row.backend, ask) : 0;
       rows.push({ ...row, errors: Math.max(0, row.errors - resets) + (await grpcErrorsOf(row.backend, ask)) });
     }
@@ -84,6 +86,7 @@ function totalsOf(row: Row, servers: readonly Row[], times: ResponseTimes | unde
   const { serviceId = "", isCanary = false } = sideOf(row.backend) ?? {};
   // HAProxy notes a 400 when a client gives up waiting. A task that hangs must not look healthy.
   const unanswered = Math.max(0, row.clientErrors - servers.reduce((sum, each) => sum + each.clientErrors, 0));
+  // A canary's backend falls back to the other tasks if it cannot connect. Those requests count for their side.
   const { all = 0, errors = 0 } = servers.find(({ server }) => server === fallbackServer) ?? {};
   return [
     { serviceId, isCanary, requests: row.all - all, errors: row.errors + unanswered - errors, times },

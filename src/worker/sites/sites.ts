@@ -159,6 +159,7 @@ export class Sites {
     return round;
   }
 
+  /** Brings the proxy up to date, and reports its state. When they are due, it also reports the request counts. */
   async #round(signal: AbortSignal): Promise<void> {
     const { clock, proxy } = this.#modules;
     const set = this.#set;
@@ -170,6 +171,7 @@ export class Sites {
     if (set.sites.length > 0) await this.#setLive();
     if (clock.monotonic() >= this.#retryAtMs) await this.#serve(set, signal);
     const ingress = set.sites.length > 0 ? this.#ingress() : "ready";
+    // A change counts as applied only once the ingress network, through which the proxy reaches the tasks, works too.
     if (this.#fault === "" && ingress === "ready") session.applied = number;
     const fault = this.#fault || (typeof ingress === "object" ? ingress.fault : "");
     if (this.#fault === "") this.#modules.setSuccessors?.(this.#successors.follow(set, clock.monotonic()));
@@ -189,6 +191,7 @@ export class Sites {
   /** Tells the proxy what the node knows. Without the tasks, the proxy keeps what the last daemon told it. */
   async #setLive(): Promise<void> {
     const { proxy, stickyTasks } = this.#modules;
+    // The state of the ingress network is an object if that network has failed.
     const isCutOff = typeof this.#modules.ingress() === "object" || this.#reach.isCutOff;
     const tasks = stickyTasks?.();
     if (tasks || isCutOff) await proxy?.setLive({ isCutOff, tasks: tasks ?? new Map() });

@@ -11,7 +11,10 @@ import type { MakeTaskStep } from "./task-step.ts";
 export const confinedMountsStep: MakeTaskStep = (task, modules) => {
   if (task.assignment.confinement === undefined) return undefined;
 
-  /** Returns the further options of the read-only bind mounts, by their source. */
+  /**
+   * A deployer is a user who may deploy only to certain stacks. Throws if a volume does not belong to those. Returns,
+   * by source, the options that each read-only bind mount needs so that no mount below it is writable.
+   */
   const check = async (): Promise<ReadonlyMap<string | undefined, EngineMount["BindOptions"]>> => {
     const { assignment, waits } = task;
     const { stacks = [], volumes = [], readOnlyBinds = [] } = assignment.confinement ?? {};

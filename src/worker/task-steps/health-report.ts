@@ -19,6 +19,7 @@ export const healthReportStep: MakeTaskStep = (task, { log }) => {
   if (!hasProbe && !keepsUnhealthy(spec)) return undefined;
   return {
     follow() {
+      // Such a service's tasks get connections before they are healthy, as long as none of them is.
       if (servesUnhealthy(spec)) reportProcess(task);
       if (!spec?.healthcheck?.test.length && !hasProbe) reportImageCheck(task);
       const { status, isWanted, probed } = task;
@@ -43,6 +44,7 @@ export const healthReportStep: MakeTaskStep = (task, { log }) => {
 function reportProcess(task: LocalTask): void {
   const { status } = task;
   const { observed } = task.container;
+  // `observed` has a `kind` only if the container is absent, or must be inspected again.
   if (status.state !== TaskState.STARTING || status.container?.pid !== 0 || "kind" in observed) return;
   const { state } = observed;
   if (state.kind !== "running") return;

@@ -48,6 +48,7 @@ export const hooksStep: MakeTaskStep = (task, { engine, clock, log }) => {
       await task.container.inspect(signal).catch(() => signal.throwIfAborted());
       // The container's own exit is the better explanation.
       if (!isRunning(task.container.observed)) return;
+      // A failure ends the task only if the hooks have never succeeded in this container.
       if (task.memo.postStart === undefined)
         return endTask(task, toFailure(task.status, `post_start failed: ${messageOf(error)}`), clock, signal);
       warn("post_start", error);
@@ -65,6 +66,7 @@ export const hooksStep: MakeTaskStep = (task, { engine, clock, log }) => {
   return {
     follow: (signal) => (isPostStartDue() ? runPostStart(signal) : undefined),
     async beforeStop(_cause, signal) {
+      // The hooks are skipped if this process has got its stop signal already, or if the user has chosen a signal.
       const hasBeenSignalled = task.memo.stop?.startedAt === startOf(task);
       if (hasRunPreStop || hasBeenSignalled || task.assignment.stopOverride?.signal) return;
       hasRunPreStop = true;
@@ -79,7 +81,10 @@ export const hooksStep: MakeTaskStep = (task, { engine, clock, log }) => {
   };
 };
 
-/** As in Compose, a command runs the hooks again in an existing container, and a crash does not. */
+/**
+ * The state of the hooks for the next task that reuses this task's container. As in Compose, they run again after a
+ * user has restarted the container, but not after a crash.
+ */
 export function inheritedPostStart({ memo, status }: LocalTask): ContainerMemo["postStart"] {
   return memo.postStart && (status.state === TaskState.FAILED ? memo.postStart : "again");
 }

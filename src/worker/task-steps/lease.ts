@@ -9,12 +9,16 @@ import type { MakeTaskStep } from "./task-step.ts";
 const retryMs = 500;
 const waitText = "waiting for the lease of its data, because a standby may have taken over";
 
-/** It is the last guard of a start, so that nothing waits between its check and the engine's call. */
+/**
+ * The *lease* is a node's time-limited right to write data that a standby node may take over. This step is the last
+ * guard of a start, so that nothing waits between its check and the engine's call.
+ */
 export const leaseStep: MakeTaskStep = (task, modules) => {
   const { leases, clock } = modules;
   if (!leases || !task.assignment.spec?.container?.mounts.length) return undefined;
   let isStarting = false;
   let isWaiting = false;
+  // This is the task as the node's leases see it: which data it uses, and which containers may still write that data.
   const user: LeaseUser = {
     get sources() {
       return sourcesOf(task, modules);

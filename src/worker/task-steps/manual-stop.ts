@@ -11,6 +11,7 @@ import type { MakeTaskStep } from "./task-step.ts";
 export const manualStopStep: MakeTaskStep = (task, { clock }) => {
   if (!canHold(task)) return undefined;
   let lastExitCode: number | undefined;
+  // A *held* container must stay stopped. `heldStart` is the start time of the process that the user has stopped.
   const isHeld = (): boolean => task.memo.heldStart !== undefined;
   const report = (err: string, exitCode = 0): void => {
     const { status } = task;
@@ -20,6 +21,7 @@ export const manualStopStep: MakeTaskStep = (task, { clock }) => {
   };
   return {
     follow() {
+      // This is a `docker stop` that came through another node, and has yet to be carried out.
       const options = task.requestedStop;
       task.requestedStop = undefined;
       if (options && isHeld())
@@ -29,12 +31,14 @@ export const manualStopStep: MakeTaskStep = (task, { clock }) => {
       const { observed } = task.container;
       // Nothing can start a container that was removed, so its task must fail.
       if (isHeld() && "kind" in observed && observed.kind === "absent") task.note({ heldStart: undefined });
+      // A process with another start time shows that somebody has started the container again.
       const startedAt = startOf(task);
       if (startedAt === undefined || startedAt === task.memo.heldStart) return undefined;
       releaseHold(task);
       if (task.status.err === manualStopError) report("");
       return undefined;
     },
+    // The exit of a held container does not end its task. The restart that follows waits in `guardStart`.
     async restartsAfter(end) {
       lastExitCode = end.container?.exitCode;
       if (isHeld()) task.markInterrupted();

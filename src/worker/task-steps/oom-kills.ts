@@ -43,6 +43,7 @@ export const oomKillsStep: MakeTaskStep = (task, { clock, readLimitHits }) => {
         task.wake.notify();
       });
       return readLimitHits?.(observed.id, pid).then((hits) => {
+        // If the container has not hit its own memory limit since the last kill, the host has run out of memory.
         isHostFull = hits === (known.pid === pid ? known.hits : 0);
         known = { pid, hits: hits ?? 0 };
       });

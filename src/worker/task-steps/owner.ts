@@ -52,6 +52,7 @@ class Owner implements TaskStep, Neighbour {
     const { task } = this;
     const { observed } = task.container;
     this.isStopping = false;
+    // The sidecars are woken whenever one of these facts changes.
     const container = "kind" in observed ? observed.kind : `${observed.state.kind} ${startOf(task)}`;
     const facts = `${task.status.state} ${task.isWanted} ${container} ${this.isHealthy}`;
     if (facts !== this.#shared) this.#modules.neighbours.changed(task);
@@ -60,6 +61,7 @@ class Owner implements TaskStep, Neighbour {
     return endTask(task, toFailure(task.status, this.#error), this.#modules.clock, signal);
   }
 
+  /** Withholds RUNNING until each awaited sidecar runs. The task fails if one stays absent, or keeps failing. */
   holdsReport(state: TaskState): boolean {
     const { task } = this;
     const awaited = task.assignment.ties?.awaitedSidecars ?? [];
@@ -110,7 +112,10 @@ class Owner implements TaskStep, Neighbour {
     );
   }
 
-  /** A gateway may restore the default route when it stops. The sidecars' grace periods bound the wait. */
+  /**
+   * Has the sidecars stop, and waits for them. They go first because a gateway, such as a VPN, may restore the default
+   * route when it stops, and their traffic would then bypass it. Their grace periods bound the wait.
+   */
   #stopSidecars(signal: AbortSignal): Promise<void> | undefined {
     const { neighbours } = this.#modules;
     const hasSidecars = (): boolean =>

@@ -19,6 +19,7 @@ export const pauseReportStep: MakeTaskStep = (task, { clock, quiesced, log }) =>
     const { mark } = quiesced;
     timer ??= clock.after(pauseGraceMs, () => {
       timer = undefined;
+      // A backup pauses containers too. If one has held a volume since `mark`, the grace period starts over.
       hasLasted = !quiesced.hasHeldAny(mark);
       task.container.invalidate();
       task.wake.notify();
@@ -43,6 +44,7 @@ export const pauseReportStep: MakeTaskStep = (task, { clock, quiesced, log }) =>
       const { status, isWanted, container } = task;
       if (!isWanted || status.state !== TaskState.RUNNING) return forget();
       const { observed } = container;
+      // The container is absent, or must be inspected again.
       if ("kind" in observed) return;
       const { state } = observed;
       if (state.kind !== "paused") {

@@ -69,6 +69,7 @@ class Probing implements TaskStep {
   /** The health to begin with. A container that an earlier daemon has probed keeps its own through the restart. */
   #firstHealth({ pid }: RunningState): ProbeState["health"] {
     const { status, sinceStartMs } = this.#task;
+    // The time is finite only if this daemon has started the container.
     if (Number.isFinite(sinceStartMs)) return "starting";
     if (status.container?.health === "unhealthy") return "unhealthy";
     return status.state === TaskState.RUNNING && status.container?.pid === pid ? "healthy" : "starting";
@@ -87,6 +88,7 @@ class Probing implements TaskStep {
       const mark = quiesced.mark;
       const result = await this.#ask(watch, container);
       if (this.#watch !== watch || task.waits.aborted) return;
+      // A failure does not count if the container awaits a restart, or if a backup has held it during the probe.
       const isExcused = result.kind !== "passed" && (task.isInterrupted || quiesced.hasHeld(task.id, mark));
       if (!isExcused) this.#record(watch, afterResult(probe, watch.state, result, clock.monotonic() - beginMs));
       waitMs = watch.state.health === "starting" ? probe.startIntervalMs : probe.intervalMs;
@@ -111,6 +113,7 @@ class Probing implements TaskStep {
     const before = watch.state;
     watch.state = next;
     const isUnknown = next.unknowns >= unknownsMax;
+    // A probe or two without a result are not reported, because the container may just be ending.
     if (next.unknowns > 0 && !isUnknown) return;
     const { probed } = task;
     if (probed && probed.reason === next.reason && probed.isUnknown === isUnknown && next.health === before.health)

@@ -20,6 +20,7 @@ const conflictBackoff = { firstMs: 15_000, maxMs: 300_000 };
 /** Delay of a task's final status while the previous project files are restored. */
 const restoreWaitMs = 10_000;
 
+/** Downloads the files that a deploy has uploaded, and mounts the read-only ones. */
 export const fetchedFilesStep: MakeTaskStep = (task, { projectFiles, clock }) => {
   const release = projectFiles?.lease(task);
   if (!projectFiles || !release) return undefined;
@@ -51,6 +52,7 @@ export const fetchedFilesStep: MakeTaskStep = (task, { projectFiles, clock }) =>
   };
 };
 
+/** Merges those files into the task's writable bind mounts, its *synced directories*. */
 export const syncedFilesStep: MakeTaskStep = (task, modules) => {
   const { projectFiles } = modules;
   const hasFiles = task.assignment.spec?.container?.mounts.some(sentFilesOf);
@@ -61,6 +63,7 @@ class SyncedFiles implements TaskStep {
   readonly #task: LocalTask;
   readonly #files: ProjectFiles;
   readonly #modules: TaskModules;
+  /** The version of the files that this task wants while it lives. Among the node's claims, the latest deploy wins. */
   #claim: Claim | undefined;
   /** The versions from the leader that the claim has. */
   #claimed: readonly DeployedFiles[] = [];
@@ -158,6 +161,7 @@ class SyncedFiles implements TaskStep {
     const request = hasSynced && (await requestOf(task, this.#files, { hasContainer: true }));
     const conflicts = request ? await this.#files.sync({ ...request, ...options }) : [];
     const paths = conflicts.slice(0, conflictsShownMax).map((path) => truncate(path, 256));
+    // A conflict is a file that has changed both in the project and on the node. The node's version is kept.
     const keptFiles = conflicts.length === 0 ? undefined : { paths, count: conflicts.length };
     const { status } = task;
     const isNews = this.#failures > 0 || !deepEqual(keptFiles, status.container?.keptFiles);

@@ -44,6 +44,7 @@ class QuiescedStart implements TaskStep, QuiescibleTask {
     return this.#task.assignment.desiredState === TaskState.COMPLETE;
   }
 
+  /** Tells the backup whether the task is serving again. A task that was told to stop need not, and counts as back. */
   get comeback(): QuiescibleTask["comeback"] {
     const { status, container, isWanted, isInterrupted, sinceStartMs } = this.#task;
     if (status.state > TaskState.RUNNING && status.state !== TaskState.SHUTDOWN)
@@ -53,7 +54,7 @@ class QuiescedStart implements TaskStep, QuiescibleTask {
     return isServing && sinceStartMs >= settleMs ? "back" : "pending";
   }
 
-  /** The first task to write a retained volume has no mount for it. */
+  /** The anonymous volumes that Skep retains for the next task. The first task's spec has no mount that names them. */
   get #unnamed(): readonly string[] {
     return this.#task.status.container?.unnamed?.volumes.map(({ name }) => name) ?? [];
   }
@@ -83,6 +84,7 @@ class QuiescedStart implements TaskStep, QuiescibleTask {
     });
   }
 
+  /** Restarts a container that was still stopping for a backup when the daemon restarted. That exit is no failure. */
   async restartsAfter(): Promise<boolean> {
     const task = this.#task;
     if (Number.isFinite(task.sinceStartMs) || this.#modules.clock.monotonic() > this.#earlierStopEndMs) return false;

@@ -24,11 +24,14 @@ export const retainedLogsStep: MakeTaskStep = (task, { retainedLogs, neighbours,
     follow(signal) {
       const { state, container } = task.status;
       const { observed } = task.container;
+      // With 0, the log's size cannot show whether it has rotated. So the time of its first line is stored while it
+      // runs.
       if ("id" in observed && observed.fullLogBytes === 0 && isRunning(observed))
         watch ??= copier.started(endedTask(observed.id), observed, signal).finally(() => (watch = undefined));
       if (isQueued || !isTerminal(state) || state === TaskState.REJECTED || !container?.containerId) return undefined;
       isQueued = true;
       const dueMs = clock.monotonic() + (state === TaskState.FAILED ? adoptionMs : 0);
+      // A later task may reuse (adopt) the container, and then the log is not complete yet.
       const mayRunAgain = (): boolean =>
         clock.monotonic() < dueMs ||
         neighbours
@@ -41,6 +44,7 @@ export const retainedLogsStep: MakeTaskStep = (task, { retainedLogs, neighbours,
     },
     async beforeRemove(signal) {
       const { observed, isFresh } = task.container;
+      // A fresh container has never run, so it has no log.
       if ("id" in observed && !isFresh) await copier.beforeRemoval(endedTask(observed.id), signal);
     },
     release(): undefined {

@@ -38,6 +38,7 @@ export const routedPortsStep: MakeTaskStep = (task, { readSockets, runProbe, clo
     task.status.state === TaskState.RUNNING &&
     task.status.container?.pid === pid &&
     !Number.isFinite(task.sinceStartMs);
+  // The container's health reads "starting" until it listens, which keeps the task at STARTING.
   task.container.addHealthEvaluator((state) =>
     state.health === "unhealthy" || (watchOf(state)?.isListening ?? isProven(state)) ? state.health : "starting",
   );
@@ -79,12 +80,14 @@ export const routedPortsStep: MakeTaskStep = (task, { readSockets, runProbe, clo
       const closed = lists && (closedPorts(routed, lists) ?? (await tlsOnlyPorts(own, container)));
       if (watch !== own || task.waits.aborted) return;
       const nowMs = clock.monotonic();
+      // The wait ends when all ports are open, or when the sockets have been unreadable for too long.
       if (lists ? closed === undefined : nowMs - readMs >= unreadableMs) break;
       if (lists) readMs = nowMs;
       if (closed && nowMs >= reportAtMs) {
         const stats = await engine.stats(container.id, task.waits).catch(() => undefined);
         if (watch !== own || task.waits.aborted) return;
         const ageMs = firstAgeMs + nowMs - startMs;
+        // The report says what the container is doing, so that users can tell a slow start from a wrong port.
         const activity = watcher.observe({ ageMs, stats, serverPorts: serverPortsIn(lists), isPaused: isPaused() });
         report({ ...closed, activity });
         reportAtMs = nowMs + reportEveryMs;

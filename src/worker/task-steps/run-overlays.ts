@@ -15,6 +15,7 @@ export const runOverlaysStep: MakeTaskStep = (task, { engine, files, log }) => {
   const { isOneOff, container } = task.assignment.spec ?? {};
   const mounts = container?.mounts.filter(isWholeReadOnlyVolume) ?? [];
   if (!isOneOff || !files?.prepareOverlay || mounts.length === 0) return undefined;
+  // A run without the flag has this label.
   if (task.assignment.serviceLabels[readOnlyVolumesLabel]) return undefined;
   const layersOf = (mount: Mount) => layerNames(task.id, mounts.indexOf(mount));
   const describe = async (name: string) => (await engine.describeVolumes(task.calls, name))[0];
@@ -29,6 +30,7 @@ export const runOverlaysStep: MakeTaskStep = (task, { engine, files, log }) => {
     const awaitsTakeover = Object.values(task.assignment.data?.takeovers ?? {}).some(({ from }) =>
       from.includes(mount.source),
     );
+    // Only an anonymous volume gets an overlay: one that Skep retains for this path, or is about to take over.
     if (!volume || !(awaitsTakeover || volume.labels[keptPathLabel] === cleanPath(mount.target))) return undefined;
     const { upper, work } = layersOf(mount);
     const layers = { lower: volume.mountpoint, upper: await create(upper), work: await create(work) };

@@ -29,7 +29,10 @@ export class TaskActions {
   readonly #outages: TaskOutages;
   readonly #pullReports = new PullProgressThrottle();
   #hasWaitedForOomEvent = false;
-  /** Whether the container was started. `unknown`: an earlier daemon may have done it. */
+  /**
+   * Whether the container was started. `maybe`: a start was sent or seen. `unknown`: an earlier daemon may have sent
+   * one.
+   */
   #started: "no" | "unknown" | "maybe";
   /** The engine's IDs or names of the networks that the last start needed. */
   #networks: readonly string[] = [];
@@ -86,6 +89,7 @@ export class TaskActions {
     const task = this.#task;
     await task.container.inspect(signal);
     const { observed } = task.container;
+    // A container with another task's label was *adopted*: this task reuses it, to keep its files across a restart.
     if (!task.memo.adoption && "id" in observed && observed.labels[taskLabel] !== task.id)
       await recallAdoption(task, observed);
     if (isRunning(observed)) {
@@ -97,6 +101,7 @@ export class TaskActions {
     this.#noteLiveRestore();
     const completed = withAnonymousVolumes(task.status, observed);
     if (completed) task.report({ state: completed.state, message: completed.message }, completed);
+    // The rest applies only if the engine may have been down since the container was last seen.
     if (!this.#outages.isPossible || "kind" in observed) return;
     if (hasEnded(observed) && shouldBeRunning(task)) {
       const cause = await this.#outages.causeOf(observed.id, task, this.#modules.engine, signal);
@@ -107,6 +112,7 @@ export class TaskActions {
     this.#outages.settle();
   }
 
+  /** Whether the exit may be an OOM kill whose event has not arrived yet. Its report then waits, once. */
   #mayMissOomEvent({ err }: Report): boolean {
     const { assignment, hadOomKill, oomKill } = this.#task;
     if (this.#hasWaitedForOomEvent || oomKill === "at exit" || !isExitError(err)) return false;

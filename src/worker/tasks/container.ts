@@ -26,7 +26,9 @@ export interface TaskContainerOptions {
   readonly id: string | undefined;
   readonly order: number;
   readonly isRun?: boolean;
-  /** Whether the task has yet to start an adopted container. */
+  /**
+   * Whether the task has yet to start an *adopted* container: that of an earlier task, which it reuses for its files.
+   */
   readonly isAdopting: () => boolean;
 }
 
@@ -52,6 +54,9 @@ export class TaskContainer {
     return (this.#isReleased ? undefined : this.#id) ?? this.#options.name;
   }
 
+  /**
+   * The container as last seen, with the health that the task's steps give it. It may also be `unknown` or `absent`.
+   */
   get observed(): ObservedContainer {
     const observed = this.#options.isAdopting() ? this.#asCreated : this.#observed;
     if (this.#evaluators.length === 0 || "kind" in observed) return observed;
@@ -176,6 +181,7 @@ export class TaskContainer {
   async remove(signal: AbortSignal): Promise<void> {
     const { engine, stops, anonymous } = this.#modules;
     const remove = async (): Promise<void> => {
+      // The removal would delete the container's anonymous volumes, so they are set aside first.
       if (anonymous) await anonymous.setAside(this.ref, signal, { isRun: this.#options.isRun === true });
       await engine.remove(this.ref, signal);
     };

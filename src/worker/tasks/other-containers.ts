@@ -55,7 +55,10 @@ export class OtherContainers {
     this.#modules = modules;
   }
 
-  /** The running containers. Undefined before the first list. */
+  /**
+   * The running containers, which a new task may have to wait for if they write its volumes. `removed`: it is about to
+   * go. `foreign`: no known daemon manages it. `wanted`: another node's daemon does. Undefined before the first list.
+   */
   get writers(): readonly { readonly writer: Writer; readonly writerState: WriterState }[] | undefined {
     if (!this.#listed) return undefined;
     return this.#running.flatMap((container): { writer: Writer; writerState: WriterState }[] => {

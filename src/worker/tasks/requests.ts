@@ -46,6 +46,7 @@ export async function signalTasks(
   return { number, errors: results.flatMap((each) => (each.status === "rejected" ? messageOf(each.reason) : [])) };
 }
 
+/** Keeps a Compose container stopped after a user's stop, or lets it start again. Returns whether that has changed. */
 export async function setHold(
   containerId: string,
   isHeld: boolean,
@@ -61,6 +62,7 @@ export async function setHold(
   return task.memo.heldStart !== before;
 }
 
+/** Lists the services of a stack that have a container on this node. */
 export async function listContainers(
   { number, stack, nodeId, clusterId }: ContainersRequest,
   { engine }: TaskRequestModules,
@@ -71,6 +73,7 @@ export async function listContainers(
   return { number, serviceIds: [...new Set(ids)] };
 }
 
+/** Lists the files that each task has written to its container's writable layer, which a new container would lose. */
 export async function listLayers(
   { number, taskIds }: LayersRequest,
   { engine, findTask }: TaskRequestModules,

@@ -89,6 +89,7 @@ async function inspect(call: LeaderCall): Promise<ApiResponse> {
   return jsonText(JSON.stringify(await withNodeFacts(call, (facts) => names.map((name) => describe(name, facts)))));
 }
 
+/** Tells a deploy what its new specs would do to the stack's data, and which node has the data of each new service. */
 async function planData(call: LeaderCall): Promise<ApiResponse> {
   const { view, turns } = call.control;
   const body = readBody(call.request, "DataPlanRequest");
@@ -96,6 +97,7 @@ async function planData(call: LeaderCall): Promise<ApiResponse> {
   const stack = new Stack(view, call.id);
   const before = [...stack.allServices.values()].map((service) => specOf(view, service));
   const names = new Set(after.map(({ annotations }) => annotations?.name));
+  // These services are not in the new file. They stay, unless the deploy prunes them.
   const others = before.filter(({ annotations }) => !names.has(annotations?.name));
   const ends = new Map(Object.entries(body.textMap("Folders")));
   const pruneFlag = ["--remove-orphans", "--prune"].find((flag) => flag === body.text("PruneFlag"));
@@ -139,6 +141,7 @@ function namesIn({ request }: LeaderCall): readonly string[] {
   throw invalid(`Names: ${JSON.stringify(printable(odd))} is neither an absolute path nor the name of a volume`);
 }
 
+/** Turns a bind-mounted directory into a named volume, and makes its services mount that. */
 async function convert(call: LeaderCall): Promise<ApiResponse> {
   const { id: directory, query, control, request } = call;
   if (!isDirectoryPath(directory))

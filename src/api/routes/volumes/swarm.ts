@@ -85,6 +85,7 @@ async function remove(call: LeaderCall): Promise<ApiResponse> {
     else if (!force) throw notFound(nodeId === "" ? name : `${name} on ${node}`, warnings);
   }
   const { left, notes } = query.flag("setAside") ? await setHomeAside(call, copies) : { left: copies, notes: [] };
+  // A deployer may not delete the ways back to earlier data, such as set-aside copies: those are kept for an admin.
   // A copy that only goes along with its volume is no reason to fail.
   const spared = left.filter((copy) => copy.Name !== name && keptForAdmin(call, copy));
   const report = await removeCopies(
@@ -132,7 +133,7 @@ function removal(report: VolumeRemoval, isDryRun = false): ApiResponse {
   return { ...json(report), logFields };
 }
 
-/** Answers with the record from before the change. */
+/** Gives up the volume's data, so that its tasks can start empty. Responds with the record from before the change. */
 async function forget({ id: name, query, control, request }: LeaderCall): Promise<ApiResponse> {
   const { view } = control;
   const options = { force: query.flag("force"), home: query.get("home") };
@@ -144,6 +145,7 @@ async function forget({ id: name, query, control, request }: LeaderCall): Promis
   return { ...json(before), logFields: [{ name, node: before.Home.Hostname }] };
 }
 
+/** Clears the problems that the user has seen, such as a failed move or a copy that was left behind. */
 async function dismiss(call: LeaderCall): Promise<ApiResponse> {
   await call.control.volumeRecords.dismiss(call.request.id, call.id);
   return { ...done(), logFields: [{ name: call.id }] };

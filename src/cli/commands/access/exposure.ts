@@ -31,7 +31,7 @@ export function isAsStrongAsAdmin({ Role, Grants }: AccessCredential): boolean {
   return Role === "admin" || rootGrants(Grants).length > 0;
 }
 
-/** `others`: the credentials that remain. */
+/** Lists the remaining credentials (`others`) that the holder has created, directly or through another one. */
 export function createdText(holder: AccessCredential, others: readonly AccessCredential[]): string {
   const { Name } = holder;
   const valid = others.filter(({ Expired }) => !Expired);
@@ -45,6 +45,7 @@ export function createdText(holder: AccessCredential, others: readonly AccessCre
   return section(`${Name} may have the keys of these credentials. Revoke them, and create new ones:`, rows);
 }
 
+/** Lists the secrets, keys and tokens that the holder could have read. */
 export function readableText(holder: AccessCredential, swarm: SwarmSecrets): string {
   const isAdmin = isAsStrongAsAdmin(holder);
   const manages = (labels: Readonly<Record<string, string>> | null): boolean => {
@@ -80,6 +81,7 @@ export function readableText(holder: AccessCredential, swarm: SwarmSecrets): str
 
 /** The backup target comes first, or the old recovery key would open the backups of the new keys. */
 function swarmRows({ hasBackups, hasAutolock, logins, sites }: SwarmSecrets): readonly Row[] {
+  // These sites have a certificate that Skep has ordered. One from a secret is listed with the secrets.
   const ordered = sites.flatMap(({ Name, Certificate }) =>
     Certificate?.NotAfter === undefined || Certificate.Secret !== undefined ? [] : Name,
   );

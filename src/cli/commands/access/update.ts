@@ -50,7 +50,8 @@ export const update = verb({
     );
     warn(previews, io);
     io.stdout.write(`${name}\n`);
-    // A first stack takes all other stacks away.
+    // A change that may take rights away must reach the backups, or a restore of the swarm would undo it. Adding a
+    // stack is such a change, because it limits a credential for all stacks to that one.
     if (body.RemoveGrants ?? body.RemoveStacks ?? body.AddStacks ?? body.ExpiresIn)
       await awaitSavedRevocation({ client, io });
   },

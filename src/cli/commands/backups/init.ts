@@ -65,6 +65,7 @@ export const init = verb({
     const send = (more: Partial<BackupSetup>, dryRun: boolean) =>
       setUp({ ...base, ...more }, dryRun, bar, { client, io });
 
+    // A dry run finds out what the target holds. `locked`: backups that need another key. `taken`: another swarm's.
     let key = (source.file ?? fromEnv) === undefined ? undefined : await readRecoveryKey(source, io);
     let found = await send(key === undefined ? {} : { RecoveryKey: key }, true);
     if (isFileMissing && found.Use !== "empty")

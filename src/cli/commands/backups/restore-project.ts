@@ -31,6 +31,7 @@ export async function restoreProject(
   const { client, io } = context;
   const { into: other, quiet, yes } = flags;
   if (other !== undefined) checkStackName(other);
+  // The backup of the project's files (its checkout) is no volume. With --into, `shop_db` becomes `OTHER_db`.
   const volumes = backups.filter((name) => !isCheckoutId(name) && (!other || name.startsWith(`${project}_`)));
   for (const name of backups.filter((each) => !isCheckoutId(each) && !volumes.includes(each)))
     warn(
@@ -43,6 +44,7 @@ export async function restoreProject(
   let newNode = flags.node;
   for (const name of volumes) {
     const as = other && `${other}${name.slice(project.length)}`;
+    // True: the other project has that volume already. False: it is new. Undefined: the restore is in place.
     const into = as ? (await unlessNotFound(client.get(`/skep/v1/volumes/${segment(as)}`))) !== undefined : undefined;
     const query = { ...(await choiceOf(name, flags, context)), as, into, node: into === false ? newNode : flags.node };
     const plan = await askTarget<RestorePlan>(
@@ -68,6 +70,7 @@ export async function restoreProject(
     yes,
     io,
   );
+  // In place, the volumes of one node are restored together. Into another project, each is restored by itself.
   for (const together of Map.groupBy(planned, ({ query }) => query.as ?? query.node).values())
     await restoreSnapshots(together, { query: together[0]?.query ?? {}, quiet }, context);
   await waitForRestoredTasks(

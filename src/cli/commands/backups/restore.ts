@@ -82,6 +82,7 @@ export const restore = verb({
     }
     if (volume === "" || as === "") throw new CliError("the volume name must not be empty");
     const [, path] = args;
+    // This only validates --at and --snapshot, before any request is sent.
     if (flags.release === undefined) snapshotQuery(flags, io.now());
     const ofProject = await backupsOfProject(volume, client);
     if (ofProject) {
@@ -108,6 +109,7 @@ export const restore = verb({
     );
     const chosen = { snapshot: plan.Snapshot.ID };
     warn(plan.Warnings, io);
+    // A plan has no node if the backup is a database dump that no service can load.
     if (plan.Node === undefined || flags.stdout) return writeDump(volume, plan, { query: chosen, quiet }, context);
     const question =
       `WARNING! This stops the tasks of ${as ?? volume}, ` +

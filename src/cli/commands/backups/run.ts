@@ -95,6 +95,7 @@ export const run = verb({
   },
 });
 
+/** Names the paths of a project's files on a node, its *checkout*, that this run has left out. */
 function checkoutWarnings({ UnsavedPaths = [] }: BackupList, args: readonly string[]): readonly string[] {
   return UnsavedPaths.flatMap(({ Name, Reason, NeedsCheckouts, PartOf }) =>
     (args.length === 0 ? (NeedsCheckouts ?? PartOf) : args.includes(PartOf ?? ""))
@@ -125,6 +126,7 @@ function faultsOf(status: BackupStatus): readonly string[] {
   ];
 }
 
+/** Yields each backup's status once its run has ended, which is when `Answered` reaches the request's number. */
 async function* endedRuns(
   requests: BackupRequests,
   { quiet, signal }: { readonly quiet: boolean; readonly signal: AbortSignal },

@@ -48,6 +48,7 @@ async function waitForService(
   }
 }
 
+/** Whether to keep waiting. A job, a stopped service and a service that is staged (`held`) need no running task. */
 function lacksTask({ Mode, State, Reason, Running, Total }: Convergence): boolean {
   return !isJob({ Mode }) && State !== "converged" && Reason !== "stopped" && Reason !== "held" && Running < Total;
 }

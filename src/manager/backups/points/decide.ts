@@ -24,6 +24,8 @@ export function decidePoints(
 ): PointDecision {
   const planOf = new Map(plans.map((plan) => [plan.id, plan]));
   const busy = new Set(running.flatMap((work) => work.plans.map(({ id }) => id)));
+  // A restore point is a backup taken just before a deploy. It is first copied on its node, which sets `at`, and then
+  // uploaded. A point in a storage pool needs no upload, and in-pools.ts takes it.
   const open = allPoints(view).filter((point) => isOpenPoint(point) && !point.isInPool);
   const uploading = new Set(open.flatMap(({ at, volume }) => (at ? volume : [])));
   const failures: PointDecision["failures"][number][] = [];
@@ -34,6 +36,7 @@ export function decidePoints(
     const error = points.map((each) => obstacleOf(view, each, planOf.get(each.volume))).find(Boolean);
     if (error) failures.push(...points.map((each) => ({ ...each, error })));
     const members = points.flatMap(({ volume }) => planOf.get(volume) ?? []);
+    // A new copy also waits for a passing obstacle, and for the upload of the volume's earlier point.
     const isHeld = ({ id, blocker }: BackupPlan): boolean =>
       busy.has(id) || mustWait(id) || (!first?.at && (blocker !== undefined || uploading.has(id)));
     if (error || members.some(isHeld)) continue;
@@ -65,7 +68,10 @@ function obstacleOf(view: View, { at, volume, nodeId }: OwnedPoint, plan?: Backu
     : undefined;
 }
 
-/** A dump has no local copy, and may have no command that loads it. Neither files nor an old copy answer a request. */
+/**
+ * Makes the plan save files, because a dump has no local copy, and may have no command that loads it. A user's request
+ * for a backup stays open if this run saves files in place of a dump, or only uploads an earlier copy.
+ */
 function asFiles(plan: BackupPlan, point: OwnedPoint | undefined): BackupPlan {
   const { dump, record } = plan;
   const unasked = { ...record, requested: record.answered };

@@ -61,6 +61,7 @@ export class PoolPointTaker extends LeaderLoop<Modules> {
     const nodeId = store.table("volume").get(volume)?.home ?? "";
     if (store.table("node").get(nodeId)?.status?.state === NodeState.DOWN)
       throw new SwarmError("Unavailable", `the home node of ${dataName(volume)} is down`);
+    // The snapshot waits until the deploy's new task is about to start, so that it has all earlier writes.
     await untilDue(point, volumes, this.modules, signal);
     for (let count = 1; ; count++) {
       const key = { volume, moveId: newId(random) };
@@ -71,6 +72,7 @@ export class PoolPointTaker extends LeaderLoop<Modules> {
       if (result?.saved === undefined) continue;
       const taken = { snapshot: result.saved.id, nodeId, at: wallTime(clock.now()) };
       await writer.update((tx) => changePoints(tx, point, volumes, taken));
+      // If the node keeps the writers paused, they resume once the new containers have started.
       if (!result.isHeld) return;
       await untilStarted(point, this.modules, signal);
       // The node ends the pause by itself a little later.

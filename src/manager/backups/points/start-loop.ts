@@ -48,7 +48,10 @@ export class HeldStarts extends LeaderLoop {
     }
   }
 
-  /** Also has the owners of requests for which no task is left. */
+  /**
+   * The waiting tasks by the *owner* of their restore points, which is a stack's release or a service. It also lists
+   * the owners whose points are still being taken although no task waits.
+   */
   #heldByOwner(view: View): ReadonlyMap<string, readonly Task[]> {
     const found = new Map<string, Task[]>(allPoints(view).flatMap(({ owner, phase }) => (phase ? [[owner, []]] : [])));
     const tasks = [...this.#taskIds].flatMap((id) => view.table("task").get(id) ?? []).filter(isWaiting);

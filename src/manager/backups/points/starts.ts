@@ -30,13 +30,17 @@ interface Waiting {
   readonly needs: ReadonlySet<string>;
 }
 
-/** `held`: the wanted tasks that are held, and whose points belong to the owner. Undefined: nothing is to be done. */
+/**
+ * `owner`: the release or the service that the points belong to. `held`: its tasks that wait for them. Undefined:
+ * nothing is to be done.
+ */
 export function decideStarts(view: View, owner: string, held: readonly Task[]): StartDecision | undefined {
   const all = pointsOf(view, owner);
   const waiting = waitingOf(view, held, all);
   const free = waiting.flatMap(({ task, needs }) => (needs.size === 0 ? task : []));
   if (free.length > 0) return { holds: { tasks: free, next: "released" } };
   const ready = waiting.filter(({ task }) => stateOf(task) === TaskState.READY);
+  // A point has a phase only while it is being taken.
   if (all.some(({ phase }) => phase)) return advance(all, ready);
   const needed = new Set(ready.flatMap(({ needs }) => [...needs]));
   if (needed.size === 0) return undefined;

@@ -46,8 +46,9 @@ export class SnapshotCatalog {
   }
 
   /**
-   * Returns the restore point that the request chooses, or else the backups. Without a choice, no point is taken: the
-   * newest one has the damage that the user wants to undo.
+   * Returns the restore point that the request chooses, or else the backups. These points are snapshots in the storage
+   * pool on the volume's node. Without a choice, no point is taken: the newest one has the damage that the user wants
+   * to undo.
    */
   async candidates({ volume, choice = {}, wantsDump }: SnapshotRestoreRequest, signal: AbortSignal) {
     const { id, atMs } = choice;
@@ -58,6 +59,7 @@ export class SnapshotCatalog {
       const text = `${volume} has restore points, but no backup: choose one with --at, or with --snapshot from 'skep backup snapshots ${shellQuote(volume)}'`;
       throw new SwarmError("FailedPrecondition", text);
     }
+    // A user gives a time in whole seconds, so a point's milliseconds are ignored.
     const fitting = points.filter((each) =>
       id ? each.id.startsWith(id) : each.timeMs - (each.timeMs % 1_000) <= (atMs ?? 0),
     );
@@ -85,6 +87,7 @@ export class SnapshotCatalog {
     }
   }
 
+  /** The snapshot that the volume was last restored from. It counts as the latest until a later backup is confirmed. */
   restoredOf(id: string, snapshots: readonly BackupSnapshot[]): BackupSnapshot | undefined {
     return restoredLatest(snapshots, backupRecordOf(this.#modules.store, id).restoredSnapshot);
   }
@@ -95,6 +98,8 @@ export class SnapshotCatalog {
     snapshots: readonly BackupSnapshot[],
     snapshot: BackupSnapshot,
   ): readonly string[] {
+    // An *unconfirmed* snapshot has data that may not be the volume's, as after it was emptied. An *incidental* one was
+    // made only because another service of its group was backed up.
     const newer = snapshots.slice(snapshots.indexOf(snapshot) + 1);
     const confirmed = newer.filter(({ isUnconfirmed }) => !isUnconfirmed);
     const skipped = isDefault(choice) && confirmed.length < newer.length ? [skippedText(volume)] : [];

@@ -65,6 +65,7 @@ export class CheckoutRecovery {
     this.#target = target;
   }
 
+  /** Plans the restore of each lost *checkout*: the files of a project that its services mount from a node's disk. */
   async lost(signal: AbortSignal): Promise<readonly LostVolume[]> {
     const lost: LostVolume[] = [];
     for (const { id } of await this.#lostPlans())
@@ -116,6 +117,7 @@ export class CheckoutRecovery {
     const apart = homedDirectories(store);
     // The snapshot may have a directory from before it got a home, whose own backup is newer.
     const excluded = request.isOnlyIfLost ? apart.filter((path) => store.table("backup").get(path)?.last) : [];
+    // The record lists the paths of the latest snapshot only. An older one may have any path that is mounted.
     const isLatest = snapshot.id === record.last?.id;
     const known = new Set([...(record.last?.paths?.saved ?? []), ...(isLatest ? [] : mounted)]);
     const names = [...known].filter((path) => !excluded.some((each) => isWithin(path, each)));
@@ -150,6 +152,7 @@ export class CheckoutRecovery {
       if (isWhole) recordRestoredSnapshot(tx, id, snapshot, listed);
     });
     const kept = Object.keys(leftPaths);
+    // No task was paused for this backup, so a path that tasks write may be inconsistent.
     const torn = (checkout?.paths ?? []).flatMap(({ path, writers }) =>
       writers.length > 0 && donePaths.includes(path) ? path : [],
     );
@@ -190,6 +193,7 @@ export class CheckoutRecovery {
     return plans.filter((_, at) => areLost[at]);
   }
 
+  /** Whether the node of the last backup is down or gone, or lacks a saved path. Only a data path may be empty. */
   async #isLost({ record, checkout }: BackupPlan): Promise<boolean> {
     const { store, volumes } = this.#modules;
     const { nodeId = "", saved = [] } = record.last?.paths ?? {};
@@ -205,6 +209,7 @@ export class CheckoutRecovery {
     });
   }
 
+  /** The volumes that the checkout's services mount, and the data directories inside its paths. */
   #homesOf({ checkout }: BackupPlan) {
     const { store } = this.#modules;
     const paths = checkout?.paths ?? [];

@@ -97,6 +97,7 @@ export class SnapshotFiles {
       const entry = {
         path: bytesOfPath(exact),
         isDirectory: top.type === "directory",
+        // A dry run sends no source, so it writes nothing. It only learns whether the path exists.
         mayReplace: request.mayReplace || isDryRun,
       };
       const target = snapshot.poolNodeId ? undefined : this.#modules.open(volume);
@@ -163,6 +164,9 @@ export class SnapshotFiles {
     throw notSaved(path, nameOf(request, snapshot));
   }
 
+  /**
+   * Finds the path's exact spelling by reading each directory on the way, because a typed name may only resemble it.
+   */
   #walk(request: FileRequest, snapshot: BackupSnapshot, signal: AbortSignal): Promise<string> {
     const entriesIn = (directory: string) => this.#readerOf(request, snapshot).listNames(directory, signal);
     return findSavedPath(request.path, nameOf(request, snapshot), entriesIn);

@@ -11,7 +11,7 @@ import type { View } from "../../../store/index.ts";
 export type Loss =
   /** `older`: the stale copies with files. */
   | { readonly kind: "lost"; readonly older: readonly StaleCopy[] }
-  /** The rows or the nodes will tell soon. */
+  /** Undecided. The rows or the nodes will tell soon. */
   | { readonly kind: "open"; readonly reason: string }
   /** The node has something under the name. Only a user knows whether it is the data. */
   | { readonly kind: "other copy"; readonly node: Node; readonly reason: string };
@@ -22,7 +22,10 @@ interface StaleCopy {
   readonly writtenMs: number;
 }
 
-/** Undefined: the home has the data, or nobody expects any. `answers` must be measured for any other result to count. */
+/**
+ * Undefined: the volume's *home* node has the data, or nobody expects any. Any other result counts only if `answers`
+ * include the sizes and the last writes of the copies.
+ */
 export function lossOf(view: View, row: Volume, answers: readonly NodeCopies[], nowMs: number): Loss | undefined {
   if (row.home === "" || row.copy?.isAbsent) return undefined;
   if (row.isUnverified) return { kind: "open", reason: "the nodes have not yet reported which copy is the newest" };
@@ -50,6 +53,7 @@ export function lossOf(view: View, row: Volume, answers: readonly NodeCopies[], 
     if (copy === undefined || isEmpty(copy)) continue;
     if (rejoinedNodes(view, row).some(({ id }) => id === node.id))
       return { kind: "open", reason: `${nodeName(node)} has rejoined with the data` };
+    // A *stale* copy is a known older one, such as a move leaves behind. Any other copy with files is unexplained.
     if (!staleNodesOf(row).includes(node.id)) return otherCopy(node, undefined);
     if (!isFromInterruptedRestore(row, node, copy)) older.push({ node, writtenMs: writtenMsOf(copy, nowMs) });
   }
@@ -75,7 +79,10 @@ function otherCopy(node: Node, reason = `${nodeName(node)} already has a non-emp
   return { kind: "other copy", node, reason };
 }
 
-/** Whether a task has started empty. Under `prefer`, a task starts without the data that the backups have. */
+/**
+ * Whether the home's copy is not the data that the backups have, because a task has started with an empty volume. A
+ * service that only prefers the node with its data (`prefer`) does so when that node is lost.
+ */
 function hasStartedAnew(view: View, row: Volume): boolean {
   const record = view.table("backup").get(row.id);
   if (row.warning === undefined || record === undefined) return false;

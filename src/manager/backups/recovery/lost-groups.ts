@@ -28,7 +28,10 @@ export interface LostGroupsModules {
 
 type Saved = SavedMember & { readonly volume: string; readonly plan: BackupPlan | undefined };
 
-/** `blocks`: its data may still turn up on any node, so the rest of its group must wait. */
+/**
+ * A lost volume either has a usable backup, or is `left` to the user. `blocks`: its data may still turn up on any node,
+ * so the rest of its *group*, the volumes that must share a node with it, must wait.
+ */
 type Member = Saved | { readonly left: LostVolume; readonly blocks: boolean };
 
 export class LostGroups {
@@ -93,7 +96,8 @@ export class LostGroups {
   async #planGroup(saved: readonly Saved[]): Promise<readonly LostVolume[]> {
     const [first] = saved;
     if (first === undefined) return [];
-    // A restored member shows the user's choice, and no interrupted run.
+    // If the group's last backup was interrupted, the members that it had saved go back to the one before, so that all
+    // are from one instant. A member that a user has restored since its last backup keeps that snapshot.
     const backedUp = saved.filter(({ snapshots, plan }) => !restoredLatest(snapshots, plan?.record.restoredSnapshot));
     const scheduled = backedUp.filter(({ plan }) => plan?.pattern && !plan.dump);
     const members = saved.map((each) => ({
@@ -104,7 +108,8 @@ export class LostGroups {
     return mapAtMost(members, listingsMax, async ({ volume, snapshots, snapshot, latest, plan }) => {
       const choice = snapshot === latest && !latest.isIncidental ? {} : { id: snapshot.id };
       const json = await this.#modules.plan({ volume, nodeId, choice }, snapshots);
-      // A reader puts volumes on one node that were never backed up together.
+      // A service that only reads can tie volumes to one node that were never backed up together. Times are compared
+      // only among those that were.
       const peers = members.filter((each) => each.plan?.group === plan?.group);
       const warnings = peers.at(-1)?.volume === volume ? instantWarnings(peers.map((each) => each.snapshot)) : [];
       this.listed.set(volume, snapshots);

@@ -47,6 +47,7 @@ export function chooseNode(view: View, query: NodeQuery): Node {
   const live = tied ? [tied] : [...(home ? [home] : []), ...rankedNodes(view, group)].filter((each) => !isDown(each));
   // Without users, no task rules a paused node out. But the first task that wants the data would wait there.
   const isPaused = ({ spec }: Node) => group.users.length === 0 && spec?.availability === NodeAvailability.PAUSE;
+  // Paused nodes come last, and before them those that may lack the space.
   const rankOf = (node: Node): number => 2 * Number(isPaused(node)) + Number(mayLackRoom(node, query));
   for (const node of live.sort((a, b) => rankOf(a) - rankOf(b))) {
     const reason = nodeBlocker(view, group, node) ?? blockerForDownload(node, query) ?? crowding(node, query);
@@ -70,7 +71,7 @@ export function combinedSize(members: readonly Sized[]): Sized {
   }));
 }
 
-/** Why the node cannot fill a staging copy. A node that did not answer has the last word in the steps. */
+/** Why the node cannot download the backup beside its present files. Undefined: nothing is known to prevent it. */
 export function blockerForDownload(node: Node, query: NodeQuery): string | undefined {
   const { volume, snapshot, answers, overwrites } = query;
   if (isDown(node)) return "it is down";
@@ -113,7 +114,7 @@ export function holdersOf({ volume, answers }: Omit<NodeQuery, "snapshot">): rea
   return answers.filter(hasFiles).map(({ node }) => node);
 }
 
-/** The home, unless it is out of reach or lacks the data. */
+/** The volume's *home*, the node that should have its data, unless it is out of reach or lacks the data. */
 export function liveHome(view: View, row: Volume | undefined): Node | undefined {
   const home = view.table("node").get(row?.home ?? "");
   return row && home && !isDown(home) && !isCopyLost(row) ? home : undefined;
@@ -129,7 +130,7 @@ function crowding(node: Node, { volume, snapshot, answers }: NodeQuery): string 
   return `its tasks would have only ${megabytes(freeBytes - bytes)} of free space left; select it with --node to restore there anyway`;
 }
 
-/** Whether a snapshot of format 4 fits only if it has holes. */
+/** Whether a snapshot that records only its files' length, as in format 4, fits only if those files are sparse. */
 function mayLackRoom({ id }: Node, { snapshot, answers }: NodeQuery): boolean {
   const answer = answers.find(({ node }) => node.id === id);
   const freeBytes = (answer?.copies && answer.freeBytes) ?? Number.POSITIVE_INFINITY;
@@ -147,6 +148,10 @@ function nodeOfOtherMembers(view: View, { users }: Group): Node | undefined {
   return [...lists].flat().flatMap((row) => liveHome(view, row) ?? [])[0];
 }
 
+/**
+ * The node that leaves no choice: the home of this volume or of another one of the same replica, the node on which a
+ * task is already starting without the data, or the only node that has files under the name.
+ */
 function givenNode(view: View, { users }: Group, query: NodeQuery): Node | undefined {
   const tied = [...new Set(users.flatMap(({ slot, ids }) => (slot > 0 ? [ids] : [])))].flatMap((ids) => [...ids]);
   const [home] = [query.volume, ...tied].flatMap((id) => liveHome(view, view.table("volume").get(id)) ?? []);

@@ -44,6 +44,7 @@ export class RestoreOrders {
     const { snapshot, node, json } = await this.#modules.planner.plan(request, snapshots);
     if (node === undefined) throw dumpRefusal(volume);
     const placed = { ...request, nodeId: node.id };
+    // The data comes from a restore point in the node's storage pool, a database dump, or a backup of files.
     const source = snapshot.poolNodeId
       ? this.#pointSourceOf(placed, snapshot)
       : snapshot.kind === "dump"
@@ -141,6 +142,8 @@ export class RestoreOrders {
     const { store, volumes, clock } = this.#modules;
     const { volume: original, as: volume = original, nodeId, isOnlyIfLost, mayReplace } = request;
     const isNew = volume !== original && !request.isInto;
+    // The user has agreed to replace whatever is there. Otherwise a new name must be unused, a lost volume must still
+    // be lost, and any other volume must have no files on the node.
     if (mayReplace && !isOnlyIfLost && !isNew) return;
     const answers = await volumes.list({ names: [volume], measure: true });
     if (isNew) return requireUnused(store, { volume, answers });

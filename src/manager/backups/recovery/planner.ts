@@ -46,6 +46,7 @@ export class RestorePlanner {
     const { volume: original, as: volume = original, choice = {} } = request;
     if (!request.wantsDump) requireUnconverted(store, volume, original);
     const snapshot = this.#modules.catalog.choose(original, snapshots, choice);
+    // A restore point in a node's storage pool can be restored only on that node.
     const nodeId = snapshot.poolNodeId ?? request.nodeId;
     requirePoolAllows(store, request, snapshot);
     const Snapshot = encodeSnapshot(snapshot);
@@ -70,6 +71,7 @@ export class RestorePlanner {
       throw new SwarmError(kind, `node ${nodeName(node)} cannot store volume ${volume}: ${blocker}`);
     const row = requireReplaceable(store, { volume, nodeId: node.id, isHomeOff: true });
     const unfit = blockerForTasks(store, volume, node);
+    // The node that has the data, its *home*, is down but may still be running. The user must confirm that it is off.
     const isHomeSilent = row !== undefined && row.home !== "" && !isCopyLost(row) && !liveHome(store, row);
     const json = {
       Snapshot,
@@ -115,7 +117,7 @@ function requirePoolAllows(
   }
 }
 
-/** Refuses a volume that has data or users, because a drill replaces nothing. */
+/** Refuses a name that already has data, because a restore under a new name must replace nothing. */
 export function requireUnused(view: View, query: Parameters<typeof holdersOf>[0]): void {
   const { volume } = query;
   const row = view.table("volume").get(volume);

@@ -128,9 +128,11 @@ async function* parseListing(bytes: Bytes, top: string): AsyncIterable<SavedFile
   let rest = "";
   for await (const chunk of bytes) {
     const fields = (rest + decoder.decode(chunk, { stream: true })).split("\0");
+    // An entry is two fields, each ended by a NUL. The fields of an incomplete entry wait for the next chunk.
     rest = fields.splice(fields.length - (fields.length % 2 === 0 ? 2 : 1)).join("\0");
     if (rest.length > recordBytesMax) throw new SwarmError("Internal", "the node sent an invalid listing");
     for (let at = 0; at < fields.length; at += 2) {
+      // For example `f 1024 644 0 0 1767225600 logs/a.txt`.
       const [, kind = "", size, mode = "", uid, gid, seconds, name = ""] =
         /^(.) (\d+) (\d+) (\d+) (\d+) (-?\d{1,12}) (.*)$/s.exec(fields[at] ?? "") ?? [];
       if (kind === "") throw new SwarmError("Internal", "the node sent an invalid listing");

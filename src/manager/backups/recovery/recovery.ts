@@ -98,6 +98,7 @@ export class Recovery {
       const points = await this.points.list(id);
       const isLocalOnly = points.length > 0 && !this.#modules.store.cluster?.backups;
       const snapshots = isLocalOnly ? [] : await this.#catalog.snapshotsOf(id, signal);
+      // This throws the error that explains why there is no snapshot.
       if (snapshots.length + points.length === 0) this.#catalog.choose(id, snapshots, {});
       const latest = this.#catalog.restoredOf(id, snapshots) ?? latestSnapshot(withoutIncidental(snapshots));
       const releases = releasesBySnapshot(this.#modules.store, id);
@@ -111,6 +112,7 @@ export class Recovery {
 
   plan(request: SnapshotRestoreRequest, client: AbortSignal): AsyncIterable<ArchiveEvent<RestorePlan>> {
     return this.#modules.archives.follow(async ({ signal }) => {
+      // A *checkout* is the backup of a project's files on a node, which has its own way of restoring.
       if (isCheckoutId(request.volume)) return this.#checkouts.plan(request, signal);
       await this.#modules.archives.untilPointsSaved([request.volume], signal);
       const snapshots = await this.#catalog.candidates(request, signal);
@@ -190,7 +192,7 @@ export class Recovery {
       }
       const fromStandbys = await this.#standbys.describe(losses, signal);
       const usesStandbys = fromStandbys.length > 0 || store.table("standby").size > 0;
-      // Without standbys, a swarm that has no target gets that error.
+      // A *standby* is a replicated copy on another node. Without any, this throws if the swarm has no backup target.
       if (!usesStandbys) this.#catalog.open(stateId);
       const groups = new LostGroups({
         store,

@@ -14,7 +14,10 @@ import { isDirectoryPath, isVolumeName } from "../../../model/index.ts";
 import type { View } from "../../../store/index.ts";
 import type { Promotion } from "../../volumes/promotion/index.ts";
 
-/** What a node has of one standby. */
+/**
+ * What a node has of one *standby*: a series of snapshots that the node with the data, its *home*, sends to a second
+ * node. A snapshot's *members* are the volumes and directories in it.
+ */
 export interface Offer {
   readonly node: Node;
   readonly state: StandbyState;
@@ -44,10 +47,12 @@ function candidateOf(
   const ids = memberIdsOf(snapshot);
   const rows = ids.flatMap((id) => view.table("volume").get(id) ?? []);
   const lost = rows.filter(({ id, home }) => lostIds.has(id) && (home !== node.id || state.isReceiving));
+  // This is the lost home. It is "" if this node is itself the home of all lost members.
   const from = lost.find(({ home }) => home !== node.id)?.home ?? "";
   const restored = lost.filter(({ home }) => home === from || home === node.id);
   const isHomeInUse = from !== "" && rows.some((row) => row.home === from && !lost.includes(row));
   const isSent = offers.some((other) => other.state.id === state.id && !other.state.isReceiving);
+  // The store knows nothing of this data, and no node is sending it, so this copy is all that is left.
   const isOrphan = rows.length === 0 && !isSent && view.table("standby").get(state.id) === undefined;
   const isNeeded = isOrphan || (restored.length > 0 && !isHomeInUse);
   const members = ids.filter((id) => restored.some((row) => row.id === id) || !view.table("volume").get(id));

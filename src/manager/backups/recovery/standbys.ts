@@ -46,7 +46,10 @@ export class StandbyRecovery {
     this.#modules = modules;
   }
 
-  /** Describes the data that a standby has, or may have. The backups restore the rest. */
+  /**
+   * Describes the lost data that a *standby*, a replicated copy on another node, has or may have. A *candidate* is the
+   * newest snapshot of one standby, and its *members* are the volumes in it. The backups restore the rest.
+   */
   async describe(losses: Losses, signal: AbortSignal): Promise<readonly LostVolume[]> {
     const { store } = this.#modules;
     const { candidates, silent } = await this.#ask(losses, signal);
@@ -182,6 +185,7 @@ function warningsOf(view: View, { node, state, snapshot }: Candidate): readonly 
   const stored = view.table("standby").get(state.id);
   if (stored?.nodeId && ![stored.home, stored.nodeId, ...stored.former].includes(node.id))
     warnings.push(`${nodeName(node)} reports the newest copy, but the swarm has no record of making it the standby`);
+  // A standby keeps the last snapshot from before a sudden loss of data, which the user may prefer.
   const held = state.snapshots.findLast((each) => each.heldUntilMs !== undefined && each !== snapshot);
   if (held) {
     const path = `${state.pool}/mnt/standby/snapshots/${held.epoch}-${held.sequence}`;

@@ -44,6 +44,8 @@ export class Copies {
   /** Fills the staging copies. The last pass waits for `mayPause`. With `holdMs`, the writers stay paused after it. */
   async copy(members: readonly Member[], mayPause: () => Promise<void>, holdMs?: number): Promise<Instant> {
     const { random, clock, log, progress } = this.#context;
+    // If a pause would be too long, the containers may be stopped instead, but only for one service whose backup is
+    // overdue.
     const mayStop =
       new Set(members.map(({ plan }) => plan.service?.id)).size === 1 &&
       members.some(({ plan }) => mayStopForBackup(plan.record, plan.pattern, clock.now()));
@@ -72,6 +74,7 @@ export class Copies {
     return { timeMs, pauseMs: this.pauseOf(volume, result), isHeld: result.isHeld };
   }
 
+  /** Uploads the files from where they are, without a copy. A *draft* counts as no backup until it is published. */
   async draft(volumes: readonly string[]): Promise<TransferResult> {
     const { target } = this.#context;
     const repositories = [];
@@ -101,6 +104,7 @@ export class Copies {
     });
   }
 
+  /** Returns how long the tasks were paused, and warns if one was not resumed. */
   pauseOf(volume: string, { quiescedMs, notResumed }: TransferResult): number {
     const { log } = this.#context;
     // @log Skep retries. If this recurs, fix the cause that the line gives.

@@ -58,6 +58,7 @@ export class Home {
     if (copy === undefined) throw new SwarmError("FailedPrecondition", `volume ${id} is missing on ${home}`);
     const row = store.table("volume").get(id);
     if (row?.home !== this.id) throw new SwarmError("Aborted", `volume ${id} was moved during its backup`);
+    // A *mark* tells a volume from a later one with the same name.
     const known = row.copy?.mark;
     if (known && !copy.mark)
       throw new SwarmError("FailedPrecondition", `${home} cannot read the identity marker of volume ${id}`);

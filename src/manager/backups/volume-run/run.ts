@@ -56,10 +56,11 @@ export class VolumeRun {
   async run(): Promise<void> {
     const { signal } = this.#context;
     const { point } = this.#work;
-    // The claim is read while the node copies.
+    // The *claim* shows that no other swarm has taken over the target. It is read while the node copies.
     const claimed = this.#requireClaim();
     claimed.catch(() => undefined);
     try {
+      // `point` is set if the run takes a deploy's restore point. With `at`, it is copied, and only its upload is left.
       if (point?.at) await this.#uploadPoints({ timeMs: millis(point.at), pauseMs: 0 }, claimed);
       else await this.#saveFiles(await this.#saveDumps(claimed), claimed);
     } finally {
@@ -182,6 +183,7 @@ export class VolumeRun {
         (error: unknown) => (this.#work.point ? Promise.reject(error) : this.#report(plan, { error })),
       );
     }
+    // Files that are not due themselves are saved only beside a dump or a due volume of their group.
     const followsDump = [...this.#outcomes.values()].some((outcome) => "last" in outcome);
     if (!members.some(({ plan }) => followsDump || this.#work.due.has(plan.id))) return;
     try {

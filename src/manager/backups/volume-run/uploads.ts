@@ -43,6 +43,7 @@ export class Uploads {
     return this.#uploadFiles(member, size, instant);
   }
 
+  /** Turns a *draft*, a snapshot that the node took in place and that does not count yet, into a backup. */
   async publish(member: Member, draft: Draft | undefined, pauseMs: number): Promise<LastSnapshot> {
     if (draft?.tree === undefined) throw new SwarmError("Internal", "the node did not report a draft snapshot");
     await this.#home.requireSameSource(member);
@@ -50,7 +51,11 @@ export class Uploads {
     return this.#uploadFiles(member, size, { timeMs: draft.timeMs, pauseMs }, draft);
   }
 
-  /** Saves a dump. Only its end shows a loss, so the node drops such a dump, and it runs again in a new generation. */
+  /**
+   * Saves a dump. Its size is known only at its end. If it is so small that data seems lost, the node drops it, and it
+   * runs again as the start of a new *generation*: a separate series of snapshots, which leaves the earlier ones
+   * intact.
+   */
   async uploadDump(member: Member, dump: DumpCommand): Promise<LastSnapshot> {
     const { store, clock } = this.#context;
     const record = backupRecordOf(store, member.plan.id);

@@ -25,7 +25,10 @@ const chain = "SKEP-TUNNEL";
 const jump = `INPUT -j ${chain}`;
 /** The kernel's reverse path filter drops all packets from a device without an address. */
 const deviceAddress = "169.254.202.5";
-/** The routing table that leads from an aliased node's inner address into the tunnel, and the priority of its rule. */
+/**
+ * A node's *inner address* exists only inside the tunnel, and an *aliased* node is known to overlay networks by it.
+ * This routing table leads packets from that address into the tunnel. The number is also the priority of its rule.
+ */
 const aliasTable = 4_790;
 /** Routers keep a UDP flow for 30 s or longer. The first such packet also starts the handshake. */
 const keepaliveSeconds = "25";
@@ -51,6 +54,7 @@ export function setTunnel(from: Tunnel | undefined, to: Tunnel, privateKey: stri
   const changed = [...to.peers]
     .filter(([key, { allowed }]) => !isKept || have.get(key)?.allowed !== allowed)
     .map(([key, { allowed, endpoint }]) => peerWords(key, allowed, have.has(key) ? undefined : endpoint));
+  // `sealed` lists the hosts whose VXLAN frames are dropped unless they come through the tunnel.
   const sealed = elementsText("add", `${table} sealed`, to.sealed);
   return [
     nft(tableText(table, ["set sealed { type ipv4_addr; }"], chainsOf(to.udpPort, to.vnis)) + sealed),
@@ -121,7 +125,7 @@ export function movePeer(key: string, endpoint: string): Batch {
   return optional({ command: ["wg", "set", tunnelName, ...words] });
 }
 
-/** Removes the peer that scout.ts describes, and adds a fresh one if it is wanted. */
+/** Removes the *scout*, a dummy peer with which other nodes test this node's addresses. Adds a fresh one if wanted. */
 export function setScout(key: string, isWanted: boolean): readonly Batch[] {
   return [...setPeers([["peer", key, "remove"]]), ...setPeers(isWanted ? [["peer", key]] : [])].map(optional);
 }
@@ -196,6 +200,7 @@ export function sessionsIn(dump: string): ReadonlyMap<string, Session> {
   );
 }
 
+/** Reads the host's actual tunnel from the listings, for comparison with the wanted one. Undefined: it has none. */
 export function tunnelOf(
   { links, filter, rules, dump, routing, mtuRoutes }: TunnelListings,
   publicKey: string,
@@ -208,6 +213,7 @@ export function tunnelOf(
   if (rules === "" && peers.size === 0 && !filter.includes(chain)) return undefined;
   const objects = parseListed(rules);
   const listed = rulesIn(objects);
+  // The first rule of `chainsOf` names the encrypted networks. nft lists one ID as a number, and several as a set.
   const guarded = listed[0]?.expr?.at(-2)?.match?.right as number | { readonly set?: readonly number[] } | undefined;
   const vnis = new Set(typeof guarded === "number" ? [guarded] : guarded?.set);
   const addresses = (device?.addr_info ?? []).flatMap(({ local }) => local ?? []);

@@ -18,6 +18,7 @@ interface TunnelGateModules {
 
 export class TunnelGate {
   readonly #modules: TunnelGateModules;
+  /** `leaderless`: the wait for a leader has timed out. Peers are configured only in the state `open`. */
   #state: "waiting" | "leaderless" | "contested" | "open" | "closed" = "waiting";
 
   constructor(modules: TunnelGateModules) {
@@ -27,6 +28,8 @@ export class TunnelGate {
   /** The part of the plan that may be programmed. `running`: the kernel's tunnel, which outlives a daemon. */
   allowed(plan: PathPlan, running: Tunnel | undefined): PathPlan {
     if (!plan.tunnel) return plan;
+    // A tunnel that has peers already shows that only the daemon has restarted. Without a leader, a host that still has
+    // its address is taken for the original.
     if (running?.peers.size || (this.#state === "leaderless" && !this.#modules.hasMoved())) this.open();
     return this.#state === "open" ? plan : { ...plan, tunnel: { ...plan.tunnel, peers: new Map() } };
   }

@@ -14,7 +14,8 @@ const rounds = 3;
 
 /**
  * Returns the largest VXLAN packet that reaches each target. A target is left out if its own size passes, or if the
- * results are inconclusive. All sizes are sent at once, so a latency spike affects them equally.
+ * results are inconclusive. All sizes are sent at once, so a latency spike affects them equally. For each probe,
+ * `sendProbes` says which packets got a response: `all` of them, only the `small` one, or `none`.
  */
 export async function searchMtus<Target extends { readonly mtu: number }>(
   targets: readonly Target[],
@@ -23,6 +24,7 @@ export async function searchMtus<Target extends { readonly mtu: number }>(
   const passed = new Map<Target, number>();
   let open = targets;
   for (let round = 0; round < rounds && open.length > 0; round += 1) {
+    // A later round repeats only the largest size that has passed so far, and the sizes above it.
     const probes = open.flatMap((target) =>
       sizesOf(target.mtu).flatMap((size) => (size >= (passed.get(target) ?? 0) ? { target, size } : [])),
     );

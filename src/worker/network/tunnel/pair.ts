@@ -12,8 +12,8 @@
 //    └► plain ──► encrypted    no handshake in time, and later a handshake
 //         └─────► private      plain frames reach the peer's private address
 //
-// Under `always`, no pair becomes plain, and under `strict` no pair with a public address. One that was unencrypted
-// before returns to `new` unless a handshake follows soon.
+// The swarm's encryption setting can forbid the fallback. Under `always`, no pair becomes plain, and under `strict` no
+// pair with a public address. One that was unencrypted before returns to `new` unless a handshake follows soon.
 
 import { isInnerAddress, isPrivateAddress } from "../../../model/index.ts";
 import type { Peer } from "./peers.ts";
@@ -57,13 +57,16 @@ export function nextPair(before: Pair | undefined, own: Peer, peer: Peer, eviden
   const hasSameAddresses = addresses === before?.addresses;
   let state = before?.state ?? "new";
   if (before?.state === "encrypted") {
+    // It stays encrypted, unless only `always` had forced it, and the user has turned that off.
     if (!before.isForced || !allowsPrivate) return before;
     state = "plain";
   }
   if (state === "private") {
+    // After a change of address or of the setting, the pair is decided again.
     if (allowsPrivate && hasSameAddresses) return { state, addresses };
     state = isLocal ? "plain" : "new";
   }
+  // A response to an unencrypted probe proves the private network. Until the probe has a result, the pair waits.
   if (state === "plain" && allowsPrivate && evidence.plainPath !== "lost")
     return { state: evidence.plainPath === "answers" ? "private" : state, addresses };
   if (evidence.handshakeAt !== undefined) {
@@ -90,6 +93,7 @@ export function ownHostOf({ addresses }: Pair): string | undefined {
 /** The state of a pair that needs no tunnel to decide. */
 export function fixedStateOf(own: Peer, peer: Peer): "plain" | "private" | undefined {
   if (mustEncrypt(own, peer)) return undefined;
+  // Without `facts`, a node's address inside the tunnel is not known yet.
   if (!own.facts || !peer.facts) return "plain";
   const { encryption } = own.facts;
   const isPublic = ({ host }: Peer): boolean => !isPrivateAddress(host) && !isInnerAddress(host);
@@ -97,6 +101,7 @@ export function fixedStateOf(own: Peer, peer: Peer): "plain" | "private" | undef
     const areBothPublic = isPublic(own) && isPublic(peer);
     return encryption === "off" && areBothPublic ? "plain" : undefined;
   }
+  // An exposed node uses a public address or NAT, so only a handshake can show that the two share a private network.
   const isEitherExposed = own.facts.isExposed || peer.facts.isExposed;
   return isEitherExposed ? undefined : "private";
 }

@@ -54,11 +54,11 @@ export class Paths {
     this.#modules = modules;
   }
 
-  /** Loads the saved pairs. Call it before the first use. */
+  /** Loads the saved *pairs*: for each peer, whether its traffic is encrypted. Call it before the first use. */
   async recall(): Promise<void> {
     const { pairFile, call } = this.#modules;
     const pairs = Object.entries((await pairFile?.load()) ?? {});
-    // The host may have moved, so paths are measured again after a boot.
+    // The host may have moved, so MTUs are measured again after a boot. If the tunnel's device exists, there was none.
     const isMeasured = pairs.some(([, { mtu }]) => mtu !== undefined);
     const keepsMtus = isMeasured && (await call?.(optional(showDevice)).catch(() => undefined)) !== undefined;
     this.#state = initialState(
@@ -68,7 +68,7 @@ export class Paths {
     this.#step();
   }
 
-  /** Most changes concern only tasks, and cost nothing here. */
+  /** Call it when the leader has changed a network's rows. Most changes concern only tasks, and cost nothing here. */
   rowsChanged(): void {
     const version = Array.from(
       this.#modules.networks(),
@@ -122,6 +122,7 @@ export class Paths {
     });
   }
 
+  /** Describes the path to a host for which the MTU was lowered, so that a probe can test larger packets again. */
   narrowPathTo(host: string): NarrowPath | undefined {
     const { plan, links, udpPort } = this.#state;
     const { peer, pair } = links.find((link) => link.pair.mtu !== undefined && link.peer.host === host) ?? {};
@@ -156,6 +157,7 @@ export class Paths {
   /** Takes a step with the current sessions, retries the silent peers, and scouts. True: a session has vanished. */
   async #poll(call: NonNullable<PathsModules["call"]>, scout: Scout): Promise<boolean> {
     const { plan, pausedUntilMs, enforced, links } = this.#state;
+    // `enforced`: the swarm's setting forbids unencrypted traffic. `pausedUntilMs`: the kernel has refused the tunnel.
     const isSwitching = enforced !== undefined && links.some(({ pair }) => pair.state === "plain");
     // Nothing else depends on time.
     if (!plan.tunnel && pausedUntilMs === undefined && !isSwitching) return false;
@@ -168,6 +170,7 @@ export class Paths {
       this.#state = afterRetries(this.#state, retries, retried);
     }
     const { own, udpPort } = this.#state;
+    // A detour is a working session whose peer has a better address. The scout tests whether that one works again.
     if (sessions && own?.key) await scout.follow(detours, { key: own.key, port: udpPort + 1 }, sessions);
     return isAltered;
   }

@@ -18,6 +18,11 @@ export interface Link {
   readonly endpoint: string | undefined;
 }
 
+/**
+ * `destinations` maps each peer's host to the address that gets its VXLAN frames: the host itself, or its *inner
+ * address*, which exists only inside the tunnel. The unencrypted frames of a `sealed` host are dropped. A `blocked`
+ * host needs the tunnel and cannot have it, so it exchanges no frames at all.
+ */
 export function planOf(own: Peer, links: readonly Link[], nowMs: number): PathPlan {
   const peers = new Map<string, TunnelPeer>();
   const destinations = new Map<string, string>();
@@ -27,9 +32,11 @@ export function planOf(own: Peer, links: readonly Link[], nowMs: number): PathPl
     const { host, key = "", facts } = peer;
     if (watch) peers.set(key, { allowed: allowedOf(peer), endpoint, mtu: pair.mtu });
     if (!isTunnelled(pair)) {
+      // A node that is known only by its inner address cannot be reached outside the tunnel.
       if (!isInnerAddress(host) && !isInnerAddress(own.host)) destinations.set(host, host);
     } else if (watch && facts) {
       destinations.set(host, facts.innerAddr);
+      // Until `sealAtMs`, a peer that sent unencrypted frames has time to switch to the tunnel too.
       if (nowMs >= watch.sealAtMs && !isNeighbour(own, peer, pair)) sealed.add(host);
     } else blocked.add(host);
   }
@@ -45,6 +52,7 @@ export function planOf(own: Peer, links: readonly Link[], nowMs: number): PathPl
   };
 }
 
+/** WireGuard's allowed IPs for the peer, such as `10.0.0.2/32,240.0.0.2/32`. */
 function allowedOf({ host, facts }: Peer): string {
   const addresses = new Set([host, facts?.innerAddr ?? host]);
   return Array.from(addresses, (address) => `${address}/32`)

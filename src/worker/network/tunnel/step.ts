@@ -93,6 +93,7 @@ export function step(before: PathsState, seen: Observations): Step {
   const keptRow = seen.nodes && before.own;
   const row = ownRowOf(seen) ?? keptRow;
   const own = row && { ...row, key: pausedUntilMs === undefined ? seen.publicKey : undefined };
+  // Right after encryption becomes mandatory, running unencrypted traffic gets time to move into the tunnel.
   const isSwitching = enforced !== undefined && nowMs < enforced.sinceMs + handshakeMs;
   const { links, retries } = own ? nextLinks(before, { ...seen, own, isSwitching }) : { links: [], retries: [] };
   const plan = own ? planOf(own, links, nowMs) : planWithoutOwnRow(nodes, seen.dataPathAddr);
@@ -153,6 +154,7 @@ function ownRowOf({ nodes = [], nodeId, dataPathAddr }: Observations): Peer | un
   );
 }
 
+/** Without its own row, the node cannot use the tunnel. So it blocks each host that must not get unencrypted frames. */
 function planWithoutOwnRow(nodes: readonly Peer[], ownHost: string): PathPlan {
   const mode = enforcedModeOf(nodes);
   const hosts = nodes.map(({ host }) => host);
@@ -176,6 +178,7 @@ function nextLinks(before: PathsState, context: Context): { links: readonly Link
   for (const peer of nodes.filter(({ host }) => host !== own.host)) {
     const saved = savedPairOf(before, peer);
     const sharesEncryptedNetwork = peer.hasEncryptedNetwork && own.hasEncryptedNetwork;
+    // `fixedStateOf` has a result if the addresses and the settings alone show that the pair stays unencrypted.
     const needsTunnel = sharesEncryptedNetwork || !fixedStateOf(own, peer);
     // WireGuard has one session for each key.
     const { key } = peer;
@@ -229,6 +232,7 @@ function nextLink(peer: Peer, before: SavedPair | undefined, watch: Watch | unde
   const { tunnelMtu = Number.POSITIVE_INFINITY, widenedMtu } = healthOf(peer.host, true) ?? {};
   const mtu = widenedMtu ?? Math.min(before?.mtu ?? tunnelMtu, tunnelMtu);
   const pair = { ...next, worked, mtu: Number.isFinite(mtu) ? mtu : undefined };
+  // The peer may switch to the tunnel later than this node, so its unencrypted frames are accepted until `sealAtMs`.
   const wasUnencrypted = before?.state === "plain" || before?.state === "private";
   const isChangingOver = wasUnencrypted && pair.state === "encrypted";
   return {

@@ -25,10 +25,11 @@ export const plainPaths: PathPlan = {
 
 const noPeers = { mtu: 0, inner: "", isAliased: false, sealed: new Set<string>(), peers: new Map() };
 
-/** Also leads the frames for each host to its destination. */
+/** Also drops the blocked hosts from the firewall's peers, and points each VXLAN entry at its host's destination. */
 export function withTunnel(all: Tables, { tunnel, destinations, blocked }: PathPlan): Tables {
   const tables = withoutPeers(all, blocked);
   const encrypted = [...tables.networks].filter(([, { port }]) => port.isEncrypted);
+  // An encrypted network needs the device and its firewall rules even without a peer.
   const needed = tunnel ?? (encrypted.length > 0 ? noPeers : undefined);
   const networks = new Map([...tables.networks].map(([vni, table]) => [vni, redirected(table, destinations)]));
   if (!needed || !tables.firewall) return { ...tables, networks };
@@ -42,7 +43,7 @@ function withoutPeers(tables: Tables, hosts: ReadonlySet<string>): Tables {
   return { ...tables, firewall: { ...tables.firewall, peers: new Set(without(tables.firewall.peers, hosts)) } };
 }
 
-/** Keeps the results, because a comparison of two tables skips a map that is the same object. */
+/** Caches the results of `redirected`, because a comparison of two tables skips a map that is the same object. */
 const redirections = new WeakMap<NetworkTable["remote"], readonly [PathPlan["destinations"], NetworkTable["remote"]]>();
 
 function redirected(table: NetworkTable, destinations: PathPlan["destinations"]): NetworkTable {

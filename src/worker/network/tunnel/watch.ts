@@ -18,9 +18,11 @@ export interface Watch {
   readonly heard: string | undefined;
   readonly heardAtMs: number;
   readonly wasUp: boolean;
-  /** The time and the value of `turns` since which the peer is up, and this node's tunnel has it. */
+  /**
+   * When the attempt to reach the peer began, and `turns` at that time. It begins once the peer is up and configured.
+   */
   readonly tried: { readonly sinceMs: number; readonly turns: number };
-  /** A turn moves a silent peer to its next address. */
+  /** How often a silent peer was moved to its next address. `turnAtMs` is the earliest time for the next such turn. */
   readonly turns: number;
   readonly turnAtMs: number;
   /** Until then, an encrypted pair still accepts unencrypted frames. */
@@ -48,6 +50,7 @@ export function withSession(watch: Watch, session: Session | undefined, isUp: bo
     ...watch,
     session,
     wasUp: isUp,
+    // The attempt starts over unless the peer was up and configured at the last reading, and is still up.
     ...(!isTried && { tried: { sinceMs: nowMs, turns: watch.turns } }),
     ...(!watch.session && { turnAtMs: nowMs + turnMs.first }),
     ...(isHeard && { heard: session.endpoint, heardAtMs: nowMs, turnAtMs: nowMs + turnMs.later }),

@@ -34,12 +34,13 @@ export function exchange(socket: Socket, request: ProbeRequest): Promise<Outcome
   });
 }
 
-/** Any reaction passes, because only the program itself can cause one. */
+/** The plain TCP probe. It half-closes the connection. Any reaction passes, because only the program can cause one. */
 function knock(socket: Socket, decide: Decide): void {
   socket.on("data", () => socket.destroy()).on("close", () => decide("passed"));
   socket.end();
 }
 
+/** Passes if the server responds to a ClientHello with a TLS record: an alert (0x15) or a handshake (0x16). */
 function greet(socket: Socket, decide: Decide): void {
   socket.on("close", () => decide("closed"));
   socket.on("data", ([type, major]: Buffer) => {

@@ -4,7 +4,11 @@
 import { open, readdir, readFile, readlink } from "node:fs/promises";
 import type { ProbeRequest } from "../probe.ts";
 
-/** The addresses whose sockets get a probe, best first: 127.0.0.1, also as IPv6, then the wildcards and ::1. */
+/**
+ * The listening addresses that a probe can reach, in the order in which they would get it: 127.0.0.1, 0.0.0.0, `::` and
+ * `::1`. /proc/net writes them in hex and in the host's byte order, so 127.0.0.1 is `0100007F` or `7F000001`. The first
+ * two may also appear as IPv4-mapped IPv6 addresses.
+ */
 const ranks = [
   /^(0100007F|7F000001|0{16}FFFF00000100007F|0{20}FFFF7F000001)$/,
   /^(0{8}|0{16}FFFF0{12}|0{20}FFFF0{8})$/,
@@ -14,7 +18,7 @@ const ranks = [
 const rememberedMax = 1_000;
 
 export class PortOwners {
-  /** `CONTAINER SOCKET`. A search reads the list of all processes, so its result is kept. */
+  /** The sockets known to be a container's, as `CONTAINER_ID socket:[INODE]`. A search reads all processes. */
   readonly #own = new Set<string>();
 
   /** Rejects if the kernel's lists cannot be read. */
@@ -51,6 +55,7 @@ export async function isAccepted(pid: number, port: number, from: number): Promi
 async function listeners(pid: number, list: string, port: number) {
   const found: { address: string; inode: string }[] = [];
   for await (const socket of socketsIn(pid, list)) {
+    // 0A is the state LISTEN.
     if (socket.state !== "0A") break;
     if (socket.port === port) found.push(socket);
   }
@@ -60,6 +65,7 @@ async function listeners(pid: number, list: string, port: number) {
 async function* socketsIn(pid: number, list: string) {
   await using file = await open(`/proc/${pid}/net/${list}`);
   for await (const line of file.readLines()) {
+    // For example `0: 0100007F:1F90 00000000:0000 0A`, five further columns, and the inode.
     const [, address = "", own = "", peer = "", state, inode = ""] =
       /: (\w+):(\w+) \w+:(\w+) (\w+)(?: +\S+){5} +(\d+)/.exec(line) ?? [];
     if (state !== undefined)

@@ -12,7 +12,10 @@ import { editNote, isNote, ownerIn, ownerNote, surplusEdits, withinLimits } from
 import { birthOf, PathRecords, type SyncRecord } from "./records.ts";
 import { Tree, visitByDirectory } from "./tree.ts";
 
-/** What has arrived with a path, or with its parents. */
+/**
+ * What has arrived with a path, or with its parents. It travels as one list, with the names of the deleted entries, and
+ * *notes* for the modified files and the owner.
+ */
 export interface Carried {
   readonly owner: User | undefined;
   /** Whether the file was this version of the project before it was modified. */
@@ -33,6 +36,7 @@ export class CarriedStates {
   /** Describes the path and its nested mounts. Returns undefined if none of them is synced. */
   async export(path: string, synced: PathRecords<SyncRecord>): Promise<string | undefined> {
     const record = await synced.read(path);
+    // A record applies only while the directory has the same birth time. A later one at that path has another.
     const isSynced = record?.birth === (await birthOf(path));
     const lists = record && isSynced ? [await listOf(path, record, path)] : [];
     for await (const [child, nested] of synced.below(path)) {
@@ -41,6 +45,7 @@ export class CarriedStates {
       const list = await listOf(child, nested, path);
       lists.push(nested.birth === "" ? list.filter(isNote) : list);
     }
+    // A directory that has arrived here and was not synced since passes on the list that it came with.
     const entries = [...lists, isSynced ? [] : await this.#imported(path)].flat();
     const deleted = [...new Set(entries.filter((each) => !isNote(each)))];
     const count = surplusEdits(entries);
@@ -77,6 +82,7 @@ export class CarriedStates {
     if (deleted.size === 0) return new Map();
     const listed = [...wanted].filter(([name]) => withParents(pathOf(path, name)).some((each) => deleted.has(each)));
     const missing = await missingIn(tree, listed);
+    // A list that was too long names only directories. Each missing entry below them is then assumed to be deleted.
     const assumed = [...missing.keys()].filter(
       (name) => !missing.has(dirname(name)) && !deleted.has(pathOf(path, name)),
     );
@@ -116,5 +122,6 @@ async function missingIn(tree: Tree, entries: SyncRecord["base"]): Promise<Entri
   return missing;
 }
 
+// In a name, `files` stands for the root: `files/a.txt` in the root `/srv/app` is the path `/srv/app/a.txt`.
 const pathOf = (root: string, name: string): string => root + name.slice(sentRootName.length);
 const nameOf = (root: string, path: string): string => sentRootName + path.slice(root.length);

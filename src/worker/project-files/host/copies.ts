@@ -31,8 +31,12 @@ export type SentImage = IndexedImage | { readonly archive: AsyncIterable<Uint8Ar
  * More than one task can use, so that a large project does not block other stacks.
  */
 const downloadsMax = 4;
-/** The mode of the directory around a copy. Any other mode shows that the copy was made private, and has lost its modes. */
+/**
+ * The mode of the directory around a copy. Any other mode shows that the copy's permissions were restricted as a whole
+ * (it was *made private*), so its files have lost their own modes.
+ */
 const intactMode = 0o755;
+/** A copy is named `HASH-UID-GID`. One that no container mounts stays packed, and is named `HASH-packs`. */
 const packedSuffix = "-packs";
 const never = new AbortController().signal;
 
@@ -48,6 +52,9 @@ export class HostSentCopies implements SentCopies {
     this.#source = source;
   }
 
+  /**
+   * Resolves with the path of the files, and downloads them if needed. Without `owner`, any copy of the image will do.
+   */
   async provide(
     imageId: string,
     owner: Owner | undefined,
@@ -86,7 +93,9 @@ export class HostSentCopies implements SentCopies {
     }
   }
 
-  /** Repairs copies in place, because running containers have mounted them. */
+  /**
+   * Lists the image's complete copies. It restores lost modes in place, because running containers have mounted them.
+   */
   async #intactCopies(imageId: string, signal: AbortSignal, options: FetchOptions): Promise<readonly string[]> {
     const { turns = new Semaphore(() => 1) } = options;
     const prefix = `${hashOf(imageId)}-`;

@@ -29,7 +29,10 @@ interface CreatedRecord {
   readonly owner: Claimant;
   /** `parent`: no task has mounted it. `unclaimed`: none of its tasks needs to own it. */
   readonly use: "parent" | "unclaimed" | "claimed";
-  /** The service that has it unclaimed as root. Its files are root's, so a new user of that service claims nothing. */
+  /**
+   * The service that writes the directory as root, and so has not claimed it. If that service later runs as another
+   * user, it does not claim the directory either, because the files in it belong to root.
+   */
   readonly writer?: string | undefined;
 }
 
@@ -76,7 +79,9 @@ export class CreatedDirectories {
     return (await this.unclaimedRecordOf(path, seniority)) !== undefined;
   }
 
-  /** With `seniority`, the claim of a younger task does not count. */
+  /**
+   * Undefined: Skep did not create it, or it is claimed. With `seniority`, the claim of a younger task does not count.
+   */
   async unclaimedRecordOf(path: string, seniority?: string): Promise<CreatedRecord | undefined> {
     const record = await this.#read(path);
     const isTaken = record?.use === "claimed" && !isSenior({ seniority }, record.owner);

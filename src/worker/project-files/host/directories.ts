@@ -89,7 +89,10 @@ export class HostSyncedDirectories implements SyncedDirectories {
     return (await this.#created.isUnclaimed(path, seniority)) && !(await this.#isSynced(path));
   }
 
-  /** `apart`: directories inside the path, for `isUnchangedApart`. */
+  /**
+   * Tells a deploy whether the path holds only unmodified project files. `isUnchangedApart` says the same, but ignores
+   * the directories in `apart`. Undefined: Skep has not filled the path.
+   */
   async describe(path: string, apart: readonly string[] = []): Promise<LaidFiles | undefined> {
     const record = await this.#records.read(path);
     if (record === undefined) return this.#describeUnsynced(path);
@@ -98,7 +101,10 @@ export class HostSyncedDirectories implements SyncedDirectories {
     return { isUnchanged, ...(apart.length > 0 && { isUnchangedApart: await isAsSynced(path, path, record, apart) }) };
   }
 
-  /** A deploy must not take a directory that other mounts have brought for a checkout on the node, and leave out its files. */
+  /**
+   * Handles a directory that exists only because of a mount above or below it. A deploy must not mistake it for a
+   * user's checkout on the node, or it would upload no files for it.
+   */
   async #describeUnsynced(path: string): Promise<LaidFiles | undefined> {
     if (await this.#created.isReadParent(path, (child) => this.#isSynced(child)))
       return { isUnchanged: await hasNoFiles(path) };
@@ -169,12 +175,14 @@ export class HostSyncedDirectories implements SyncedDirectories {
     const birth = await birthOf(path);
     // Emptying a directory resets it, unless the last version had no files.
     const exists = birth !== "";
+    // A base with one entry has only the directory itself.
     const hadNoFiles = record?.base.length === 1;
     const wasEmptied = isEmpty && !(exists && hadNoFiles);
     const isKnown = record?.birth === birth && !wasEmptied;
     if (onlyIf === "filled" && isEmpty && !isKnown) return [];
     const carried = isKnown || isEmpty ? undefined : await this.#carried.of(path);
     const previous = carried?.owner ?? record?.owner;
+    // This path has never been synced, but a mount above or below it has already created or filled it.
     const isShared = record === undefined && previous === undefined && (await this.#isFromOtherMount(path));
     const startsAnew = (isEmpty && !isKnown) || isShared;
     const owner = startsAnew ? user : nextOwner(previous ?? root, user);

@@ -27,7 +27,10 @@ export function distinct(history: History): History {
   return [...versions.values()];
 }
 
-/** Rebuilds the base of a sync: a file is the project's if any release had that content under that name. */
+/**
+ * Rebuilds the *base* of a sync: the version that the project last wrote to each file. A file is the project's if any
+ * release had that content under that name. `isEditOf`: the backup says that a task modified this version of the file.
+ */
 export async function recognize(
   tree: Tree,
   history: History,
@@ -45,6 +48,7 @@ export async function recognize(
     const equal = entries.filter(({ content }) => content === found.content);
     const match = equal.find(({ mode }) => mode === found.mode) ?? equal.at(-1);
     const edited = entries.findLast(({ content }) => isEditOf(name, content));
+    // A stamp is the size and time of an unmodified file, so a modified file gets none.
     if (edited && edited.content !== found.content) base.set(name, { ...edited, stamp: undefined });
     else if (match) base.set(name, { ...match, stamp: found.stamp });
     // A task has edited a file that the project never changed, which is not a conflict.

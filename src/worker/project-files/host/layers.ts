@@ -14,6 +14,7 @@ import {
 } from "../../../model/index.ts";
 import type { NewCopy } from "./new-copy.ts";
 
+/** An image with two kinds of layers: `indexes` list the files, and `packs` hold their contents. */
 export interface IndexedImage extends IndexedLayers {
   /** It ends with an error if its bytes are wrong. */
   layer(digest: string): AsyncIterable<Uint8Array>;
@@ -31,7 +32,7 @@ export interface IndexedCopy extends Listed {
   readonly writtenMs: number;
 }
 
-/** It is written last, so a file with a later time was edited on the node. */
+/** The file that lists a copy's layers. It is written last, so a file with a later time was edited on the node. */
 export const layersName = "layers.json";
 
 /** Puts the index into the new copy, and resolves with its validated entries. */
@@ -43,6 +44,7 @@ export async function addIndex(image: IndexedImage, copy: NewCopy, earlier: Inde
   return { entries, files: entries.filter((entry): entry is IndexedFile => entry.type === "file") };
 }
 
+/** Hard-links the layer from the earlier copy, or downloads it if that fails. */
 export async function addLayer(
   digest: string,
   download: () => AsyncIterable<Uint8Array>,

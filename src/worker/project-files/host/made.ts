@@ -47,6 +47,7 @@ export class HostMadePaths implements MadePaths {
     return paths;
   }
 
+  /** Lists the set-aside and staging copies that moves and restores have left beside the path. */
   async copiesOf(path: string): Promise<readonly string[]> {
     const copies = new Set<string>();
     for (const each of [path, await realpath(path).catch(() => path)])
@@ -55,6 +56,7 @@ export class HostMadePaths implements MadePaths {
     return [...copies];
   }
 
+  /** Returns why the path must not be deleted, or "" if it may be. Undefined: it does not exist. */
   async obstacleOf(path: string): Promise<string | undefined> {
     const found = await lstat(path).catch(ignoring("ENOENT", "ENOTDIR"));
     if (found === undefined) return undefined;

@@ -11,7 +11,11 @@ const plainBytesMax = 4_096;
 const labelBytesMax = 16 * 1024;
 const inflatedBytesMax = 16 * 1024 * 1024;
 
-/** If the names do not fit, directories take their place. A directory stands for every missing entry below it. */
+/**
+ * `names` are the deleted project files of a directory that is moved or backed up. `notes` record its modified files
+ * and owners. If the list does not fit, the deepest names give way to their directories, so `a/b/c` becomes `a/b`. A
+ * directory stands for every missing entry below it.
+ */
 export function encodeNames(
   names: readonly string[],
   notes: readonly string[] = [],

@@ -31,6 +31,7 @@ export async function settleNestedOwners(
         [...own.files].filter((file) => file !== path),
       )
     : [];
+  // The highest rank comes first: a writer outranks a reader, and among equals the older task wins.
   const ranked = [...outer, own, ...inner].sort(
     (a, b) => Number(outranks(b.owner, a.owner)) - Number(outranks(a.owner, b.owner)),
   );
@@ -59,7 +60,7 @@ async function readAll(records: PathRecords<SyncRecord>, paths: readonly string[
   return found;
 }
 
-/** Root yields at a first sync anyway. */
+/** Whether the user competes for shared files. Root does not, because a first sync takes them from root anyway. */
 function isRanked({ seniority, role }: User): boolean {
   return seniority !== undefined && role !== "root reader" && role !== "root writer";
 }

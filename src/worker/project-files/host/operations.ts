@@ -65,6 +65,7 @@ export function fileOperations(fs: typeof Fs, { createHash, hash: hashOnce }: ty
 
   const lstat = (path: string) => fs.lstatSync(path, { bigint: true, throwIfNoEntry: false });
   const realPathOf = (path: string) => ignoring(["ENOENT"], () => fs.realpathSync.native(path));
+  /** A file's *stamp* is its size and modification time. An unchanged stamp stands for unchanged content. */
   const stampOf = (stats: Fs.BigIntStats | undefined) => stats && `${stats.size}:${stats.mtimeNs}`;
 
   function hashOf(fd: number): string {
@@ -118,7 +119,9 @@ export function fileOperations(fs: typeof Fs, { createHash, hash: hashOnce }: ty
     };
   }
 
-  /** Whether each entry has its stamp in `stamps`, where a directory has `directory`. */
+  /**
+   * Whether each entry has its stamp in `stamps`. There, a directory has `folder`, and `any` accepts a whole subtree.
+   */
   function hasStamps(path: string, name: string, stamps: ReadonlyMap<string, string | undefined>): boolean {
     if (stamps.get(name) === "any") return true;
     const stats = fs.lstatSync(path, { bigint: true });
@@ -288,7 +291,9 @@ export function fileOperations(fs: typeof Fs, { createHash, hash: hashOnce }: ty
       });
     },
 
-    /** A file has none, because programs replace a file to change it. */
+    /**
+     * Identifies a directory by its birth time or inode. A file gets "", because programs replace a file to change it.
+     */
     birthOf(path: string): string {
       const stats = lstat(path);
       return stats?.isDirectory() ? String(stats.birthtimeNs || stats.ino) : "";

@@ -13,10 +13,11 @@ import type { History } from "./history.ts";
 import { sharedCalls } from "./shared-calls.ts";
 import { onThread } from "./thread.ts";
 
-/** Format 6 has only the first three fields. */
+/** The record of one synced directory. One that was stored in format 6 has only the first three fields. */
 export interface SyncRecord {
-  /** Tells the directory from a later one at its path, such as a restored one. */
+  /** The directory's birth time. It tells the directory from a later one at its path, such as a restored one. */
   readonly birth: string;
+  /** The files that the last sync wrote, by name. */
   readonly base: readonly (readonly [string, Entry])[];
   /** What an interrupted sync was about to write or remove. */
   readonly pending: readonly (readonly [string, Entry])[];
@@ -24,6 +25,7 @@ export interface SyncRecord {
   /** The copy that was synced last, if that left no conflict. */
   readonly source?: string | undefined;
   readonly owner?: User;
+  /** Earlier versions of the files, by which a sync recognizes them in a restored directory. */
   readonly history?: History;
 }
 

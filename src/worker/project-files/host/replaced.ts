@@ -25,12 +25,16 @@ export class ReplacedFiles {
     this.#log = log;
   }
 
-  /** Keeps each named entry that is in conflict, and enters it into `base`, so that the sync replaces it. */
+  /**
+   * Saves a copy of each named entry that is in conflict. It then enters the entry into `base`, the record of what the
+   * last sync wrote, so that the sync takes it for unmodified and replaces it.
+   */
   async makeWay({ tree, path, names, wanted }: Replacement, base: Map<string, Entry>): Promise<void> {
     const roots = names.map((name) => join(sentRootName, name));
     const time = new Date().toISOString().replace(/[-:]|\.\d+/g, "");
     for (const [name, { content }] of roots.length > 0 ? wanted : []) {
       const known = base.get(name)?.content;
+      // A file that the project has not changed since the last sync is no conflict.
       if (known === content || !roots.some((root) => isWithin(name, root))) continue;
       const found = await tree.find(name);
       const at = await tree.locate(name);

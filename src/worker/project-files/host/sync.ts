@@ -36,6 +36,7 @@ export async function sync({ tree, source, ...job }: Sync): Promise<{ base: Entr
     // If a task writes into a new directory meanwhile, the commit notices it.
     const found = tree.isNew(dirname(name)) ? undefined : await tree.find(name);
     const isEqual = found?.content === entry.content;
+    // The disk has the wanted content already, or the project has changed only the mode. Nothing needs to be written.
     if (isEqual || known?.content === entry.content) {
       if (known && known.mode !== entry.mode && (isEqual || found?.mode === known.mode))
         await tree.setMode(name, entry.mode);
@@ -94,7 +95,10 @@ async function removeObsolete(
   await visitByDirectory(obsolete, remove, "inner first");
 }
 
-/** An engine creates an empty directory in place of a missing file. */
+/**
+ * Whether the entry on the disk may be replaced: a file that is unchanged since the last sync, or an empty directory,
+ * which this removes. An engine creates such a directory in place of a missing file.
+ */
 async function makesWay(tree: Tree, name: string, found: Found, known: Entry | undefined): Promise<boolean> {
   return found.content === directoryContent ? tree.remove(name) : found.content === known?.content;
 }

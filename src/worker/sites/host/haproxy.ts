@@ -68,7 +68,7 @@ export class Haproxy implements Proxy {
   #root: string | undefined;
   /** The program of the last reload that succeeded, with the result of its trial. */
   #tried: Program | undefined;
-  /** The stamp of a program that cannot check passwords. */
+  /** The stamp of a program that cannot check passwords. A *stamp* identifies one installed `haproxy` executable. */
   #withoutBcrypt: string | undefined;
   /** The stamp of a program whose last answers did not fit their commands. */
   #disobeys: string | undefined = "";
@@ -90,9 +90,11 @@ export class Haproxy implements Proxy {
     }
   }
 
+  /** Starts, adopts or reloads HAProxy, unless it serves this set already. Resolves with the errors of single sites. */
   async serve(set: SiteSet, signal: AbortSignal): Promise<SiteFaults> {
     const served = this.#served;
     const isSame = set === served?.set && !(await isReplaced(served.program)) && !(await this.#processes?.isOutdated());
+    // This is set if a command on the control socket has got a response that does not fit it.
     const unexpected = this.#processes?.takeUnexpected();
     if (isSame && !unexpected && (await this.#processes?.current()) !== undefined)
       return this.#withSignInFaults(set, served.faults);
@@ -213,7 +215,10 @@ export class Haproxy implements Proxy {
     return processes;
   }
 
-  /** A program that does not obey could not close a site after a failed reload. So it gets no protected site. */
+  /**
+   * Reloads, and tests the commands of the control socket. If they do not work, Skep could not block a site after a
+   * failed reload. Such a program therefore serves no site with an access rule.
+   */
   async #enforceOrClose(set: SiteSet, unexpected: string | undefined, reload: Reload): Promise<SiteFaults> {
     const { processes, program } = reload;
     let fault = unexpected;
@@ -239,6 +244,7 @@ export class Haproxy implements Proxy {
     } catch (error) {
       if (!hasPasswords(set) || !/crypt\(3\)/.test(messageOf(error))) throw error;
     }
+    // The program cannot verify bcrypt hashes. The second reload blocks the sites with passwords.
     this.#withoutBcrypt = stamp;
     return await this.#enforce(asked, reload);
   }

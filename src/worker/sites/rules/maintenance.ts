@@ -29,6 +29,7 @@ export function maintenancePart(ruled: RuledSites): RulePart {
   return {
     request: [
       `set-var(txn.closed) bool(1) if ${isServiceIn("stopped.list")}`,
+      // Until `holdsUntil`, a request for a stopped service waits for a task instead of getting the page.
       ...[...ruled.rules.values()].flatMap(({ serviceId, holdsUntil }) =>
         holdsUntil ? `unset-var(txn.closed) if ${isService(serviceId)} { date -m int lt ${holdsUntil} }` : [],
       ),

@@ -39,6 +39,7 @@ export function passwordPart({ sites, rules }: RuledSites): RulePart {
     section(`backend ${name}`, [`stick-table type string len 128 size 10k ${options}`]);
   return {
     request: [
+      // A browser sends no password with a CORS preflight, so the proxy responds to that itself.
       `set-var(txn.is_preflight) bool(1) if ${isPreflight} ${isAsked}`,
       ...lists.map(
         ({ name }) =>
@@ -49,9 +50,11 @@ export function passwordPart({ sites, rules }: RuledSites): RulePart {
       `set-var(txn.login) req.fhdr(authorization,1),sha2,base64,concat(,txn.service) if ${isAsked} { req.fhdr(authorization,1) -m beg -i 'basic ' }`,
       `${ask} if ${isAsked} !${has("login")} || { var(txn.login),in_table(wrong_logins) }`,
       `set-var(txn.is_new) bool(1) if ${has("login")} !{ var(txn.login),in_table(right_logins) }`,
+      // A login that neither table knows goes to the checker's thread, which runs the remaining rules.
       ...["set-log-level silent", `set-var(txn.backend) str(${checker})`, "allow"].map(
         (each) => `${each} if ${isNew} !${inChecker}`,
       ),
+      // Counter 1 has the wrong guesses of this client (an IPv4 address or an IPv6 /64), and counter 2 those of all.
       `track-sc1 var(txn.client),ipmask(32,64),concat(,txn.service) table guesses if ${isNew}`,
       `track-sc2 var(txn.service) table guesses if ${isNew}`,
       `${tooMany} if ${isNew} { sc1_gpc0_rate ge ${guessesMax} }`,

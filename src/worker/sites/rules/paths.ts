@@ -17,7 +17,7 @@ import { decodedPath, fullReadings, isAmbiguous, unreadablePattern } from "./rea
 
 export const refuseSpelling = refuse(400, "This spelling of the path is not allowed.");
 
-/** Replaces the service's ID for a closed path. */
+/** Replaces the service's ID for a *closed* path: one that had an access rule, and has lost its route. It gets 404. */
 const closedMark = "@";
 /** Marks a path without an access rule. */
 const openMark = "*";
@@ -78,6 +78,9 @@ function spelledLines({ name, routes, closed }: ProxySite, guarded: readonly Gua
     .map(({ path, mark }) => `${name}${path}/ ${mark}`);
 }
 
+/**
+ * `txn.spelled` is the protected path that the request is below as written. Only the routes in checked.list have it.
+ */
 const isChecked = has("spelled");
 const refuseClosed = refuse(404, "No service has this path.");
 
@@ -109,6 +112,7 @@ const spellingRules = [
   `del-header '${pathHeaders}' -m reg if ${isChecked}`,
 ];
 
+/** Removes the route's path from the requests of services that ask for it: at `/api`, `/api/users` becomes `/users`. */
 export function stripPart(ruled: RuledSites): RulePart {
   const services = servicesWith(ruled, ({ stripsPath }) => stripsPath);
   const paths = ruled.sites.flatMap(({ routes }) =>

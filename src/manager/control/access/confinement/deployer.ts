@@ -44,9 +44,14 @@ import { ownerText, Reach } from "./reach.ts";
 import { recordNeeds, sharedSiteNeeds } from "./sites.ts";
 import { otherOwner, usesVolume, volumeNeeds, volumesOf, wholeVolume } from "./volumes.ts";
 
+/**
+ * Each `require` method throws PermissionDenied. A `Need` is something that a spec asks for, such as a bind mount, with
+ * the grant that allows it. A need without a grant takes an admin. A *payload* is a secret or a config.
+ */
 export class Deployer extends Reach {
   /** Refuses a service that the deployer may not change. Its tasks could do for the deployer all that they may do. */
   requireService(service: Service): void {
+    // During a canary update, the other tasks still run the previous revision.
     const stable = stableRevisionOf(service);
     this.requireRunning(specOf(this.view, service));
     if (stable !== undefined) this.requireRunning(revisionOf(this.view, service.id, stable).spec);
@@ -89,6 +94,7 @@ export class Deployer extends Reach {
   requirePayload(kind: PayloadKind, current: Payload): void {
     const name = payloadName(current);
     this.requireStack(`${kind} ${name}`, stackOf(current.spec));
+    // It serves a service with more permissions than the deployer has, and none of the deployer's own.
     if (this.strongerOwner(mountsPayload(kind, name)) !== undefined) this.requirePayloadUsers(kind, name);
   }
 
@@ -149,6 +155,7 @@ export class Deployer extends Reach {
     }
   }
 
+  /** A deployer of some stacks must put a new object into one of them, and may not move an object to another stack. */
   #requireLabel(
     kind: string,
     name: string,
@@ -240,6 +247,7 @@ export class Deployer extends Reach {
     return needIf(unmetNeeds(toRead, this.rights).length > 0, what, undefined);
   }
 
+  /** A network, secret or config needs a grant if it is another stack's, or serves only a more privileged service. */
   #sharingNeeds(
     kind: PayloadKind | "network",
     name: string,

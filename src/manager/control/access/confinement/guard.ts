@@ -39,6 +39,7 @@ const rules: { readonly [T in TableName]?: Rule<Rows[T]> } = {
   // A write also deletes the rows of stacks that have long been removed.
   stack: (deployer, _, after) => after && checkStackRecord(deployer, after),
   certificate(_, before, after) {
+    // A deployer may only make a failed certificate request retry at once.
     if (!onlyEndsWait(before, after))
       throw permissionDenied("changing a certificate needs the role admin", "needs-role-admin");
   },
@@ -84,6 +85,7 @@ export function guardedFor(asked: Rights, credentialId: string, tx: Transaction)
     table: (name) => tx.table(name),
     put(table, row) {
       check(table, row.id, row);
+      // The row also records which of the service's mounts the nodes must check before they start a task.
       if (table === "service") tx.put("service", withConfinement(tx, row as Service, rights, credentialId));
       else tx.put(table, row);
     },

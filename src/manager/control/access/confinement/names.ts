@@ -41,7 +41,10 @@ export function requireOwnName(reach: Reach, kind: string, name: string, stack: 
   if (conflict !== undefined) reach.requireStack(`the name ${name}`, conflict);
 }
 
-/** The longest of the deployer's stacks with which each such name starts. */
+/**
+ * The longest of the deployer's stacks with which the name starts. A name may have a template, and `head` is its fixed
+ * start: `shop_db-` in `shop_db-{{.Task.Slot}}`.
+ */
 export function ownStackOf({ rights }: Reach, { head }: NamePattern): string | undefined {
   return rights.stacks.filter((stack) => head.startsWith(`${stack}_`)).sort((a, b) => b.length - a.length)[0];
 }
@@ -52,6 +55,7 @@ export function conflictingStackFor(reach: Reach, name: NamePattern): string | u
   return reach.otherStacks.find((stack) => stack.length >= ownLength && claims(stack, name));
 }
 
+/** Lists the new aliases, hostnames and anti-affinities that affect other stacks. No grant allows these. */
 export function nameNeeds(reach: Reach, spec: ServiceSpec, stored: ServiceSpec | undefined): readonly Need[] {
   if (!reach.isLimited) return [];
   const before = new Set(stored && needsOf(reach, stored).map(({ key }) => key));
@@ -78,7 +82,10 @@ function needsOf(reach: Reach, spec: ServiceSpec): readonly (Need & { readonly k
   return [...inDns, ...avoided];
 }
 
-/** Finds a clash of DNS names. A proxy may join any network, and then gets that network's answers for all names. */
+/**
+ * Says why an alias or a hostname would take a DNS name from another stack. Even the deployer's own networks count,
+ * because a proxy may join any network, and then gets that network's answers for all names.
+ */
 function dnsConflict(reach: Reach, spec: ServiceSpec, networkId: string, name: NamePattern): string | undefined {
   const head = name.head.toLowerCase().replace(/^((tasks|canary)\.)+/, "");
   const service = head.split(".", 1)[0] ?? "";
