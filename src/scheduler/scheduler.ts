@@ -218,7 +218,6 @@ export class Scheduler extends LeaderLoop<SchedulerModules> {
         this.#update(refused, (tx, each) => explainWait(tx, each.taskId, each.reason, now, each.details)),
         ...reported.map((each) => this.#writeReason(each, now)),
       ]);
-      this.#placed.add(assignments.length);
       for (const warning of warnings) this.#warn(warning);
     } finally {
       for (const { taskId } of assignments) this.#cluster.finishWrite(taskId);
@@ -227,10 +226,11 @@ export class Scheduler extends LeaderLoop<SchedulerModules> {
 
   async #assign(assignments: readonly Assignment[], now: WallTime, warnings: DataWarning[]): Promise<void> {
     if (assignments.length === 0) return;
-    await this.modules.writer.update((tx) => {
+    const placed = await this.modules.writer.update((tx) => {
       const recheck = new Recheck(tx);
-      for (const assignment of assignments) assign(tx, assignment, now, { warnings, recheck });
+      return assignments.filter((assignment) => assign(tx, assignment, now, { warnings, recheck }));
     });
+    this.#placed.add(placed.length);
   }
 
   #warn({ volume, message }: DataWarning): void {
