@@ -57,7 +57,10 @@ export class Snapshots {
    */
   async keepOld(index: number, kept: number): Promise<void> {
     const names = await this.#disk.list(this.#directory);
-    const old = names.flatMap((name) => Number(/^snapshot-(\d+)$/.exec(name)?.[1] ?? [])).filter((at) => at !== index);
+    const old = names
+      .flatMap((name) => /^snapshot-(\d+)$/.exec(name)?.[1] ?? [])
+      .map(Number)
+      .filter((at) => at !== index);
     if (kept > 0 && names.includes("snapshot") && this.#disk.link) {
       await this.#disk.remove(this.#oldSnapshotPath(index));
       await this.#disk.link(this.#path, this.#oldSnapshotPath(index));
