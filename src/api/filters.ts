@@ -5,7 +5,7 @@ import { isRecord, type SwarmError, tryParseJson } from "../base/index.ts";
 import { printable } from "./decode/body.ts";
 import { invalid } from "./texts.ts";
 
-/** The maximum number of values of all keys together: no person sends more. */
+/** The maximum number of values of one key: no person sends more. */
 const valuesMax = 10_000;
 
 export class Filters {

@@ -35,7 +35,7 @@ export interface SwarmMembership {
   readonly sessionBootId?: string | undefined;
   /** Set once another host was found running as this node. The data here is stale from then on, so the mark stays. */
   readonly duplicateError?: string | undefined;
-  /** The managers known at the last session, the most recent first; empty on the first manager. */
+  /** The managers known at the last session, the most recent first. */
   readonly managers: readonly string[];
   /** The managers known at the last session, with all their addresses. */
   readonly managerAddresses?: readonly ManagerAddresses[];
