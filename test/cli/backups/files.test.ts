@@ -19,7 +19,7 @@ import { freshSeed } from "../../support/seeds.ts";
 import { commandLineOf } from "../support/cluster.ts";
 import { answer, daemon, fakeIo } from "../support/io.ts";
 
-test("only an admin reads a snapshot's files, and each download is audited", async () => {
+test("another stack's deployer cannot read a snapshot's files, and each download is audited", async () => {
   const { cluster, ok, skep, deployed, deployer } = await startSwarm({ hosts: 1, hasData: true });
   await deployed("shop", "services: {db: {image: db, volumes: [data:/data]}}\nvolumes: {data: {}}");
   await ok("backup init /mnt/backups");
@@ -28,7 +28,7 @@ test("only an admin reads a snapshot's files, and each download is audited", asy
   expect((await ok("backup files shop_data")).out).toMatch(/^TYPE .*PATH\nfile +644 +0:0 .* content\n$/);
   expect((await ok(`backup files -q shop_data /content -o ${directory}`)).out).toBe(`${directory}/content\n`);
   expect((await ok("audit --filter action=reveal --format {{.Name}}")).out).toContain("shop_data");
-  const ci = await deployer("ci", ["shop"]);
+  const ci = await deployer("ci", ["blog"]);
   for (const [run, line, text] of [
     [ci.skep, "shop_data", "permission denied"],
     [ci.skep, `shop_data content -o ${directory}/new`, "permission denied"],
