@@ -3,7 +3,7 @@
 import type { Owner } from "../ownership.ts";
 
 export interface Entry {
-  /** `directory`, `link:TARGET` or `file:HASH`. Anything else on the node is `other`. */
+  /** `folder`, `link:TARGET` or `file:HASH`. Anything else on the node is `other`. */
   readonly content: string;
   readonly mode: number;
   /** Of a file or link: its size and time when it was last known to have that content. */
