@@ -106,7 +106,7 @@ export async function restoreArchive(
 /** False: the home is up, or there is none. The leader checks again. */
 async function askWhetherHomeIsOff(name: string, mayAsk: boolean, client: Client, io: Io): Promise<boolean> {
   const records = await client.get<readonly VolumeRecord[]>("/skep/v1/volume-records");
-  const { Home, Loss } = records.find(({ Name }) => Name === name) ?? {};
+  const { Home, Loss } = records.find(({ Name }) => Name === dataIdOf(name)) ?? {};
   if (Home === undefined || Home.State === "ready" || Loss) return false;
   const host = Home.Hostname;
   const risk =
