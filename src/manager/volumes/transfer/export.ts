@@ -105,6 +105,7 @@ export class Export {
       quiescedMs: Math.max(all.quiescedMs, each.quiescedMs),
       incomplete: all.incomplete || each.incomplete,
       notResumed: all.notResumed || each.notResumed,
+      isPausedForSpace: all.isPausedForSpace || each.isPausedForSpace,
     }));
   }
 
