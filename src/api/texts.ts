@@ -34,6 +34,7 @@ export function managerLeaveError(managers: ManagerCounts | undefined): string {
 function quorumText(managers: ManagerCounts | undefined): string {
   if (managers === undefined) return "Doing so may lose the consensus of your cluster. ";
   const { reachable, total } = managers;
+  // The same as `reachable - 1 > unreachable + 1`: the managers that stay are still a majority.
   if (reachable - 2 > total - reachable) return "";
   return `Removing this node leaves ${reachable - 1} managers out of ${total}. Without a Raft quorum your swarm will be inaccessible. `;
 }

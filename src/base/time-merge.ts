@@ -122,6 +122,8 @@ export class TimeMerge<Line extends Timestamped> {
     let dueMs = nowMs;
     for (const source of this.#sources.values()) {
       if (source.batches.length > 0) continue;
+      // This source has no line, but may yet send an earlier one. So the next line waits until the oldest waiting line
+      // and this source's silence have both lasted for the window, and until an expected source's deadline.
       dueMs = Math.max(dueMs, this.#oldestMs + windowMs, source.idleSinceMs + windowMs, source.expectedUntilMs ?? 0);
     }
     return dueMs;
@@ -141,6 +143,7 @@ function nextTimestamp({ batches, next }: Source<Timestamped>): string {
 
 /** One nanosecond after a timestamp, as seconds since 1970 with a fraction. An engine continues there with `since`. */
 export function secondsAfter(timestamp: string): string {
+  // Splits `2026-11-20T16:30:26.9Z` into the time in whole seconds and the fraction.
   const match = /^(.{19})(?:\.(\d{1,9}))?/.exec(timestamp);
   const seconds = Date.parse(`${match?.[1] ?? ""}Z`) / 1000;
   if (Number.isNaN(seconds)) return "";

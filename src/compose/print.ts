@@ -17,13 +17,17 @@ export function withOnlyServices(project: Project, keys: readonly string[]): Pro
 export const printProject = (project: Project, format: "yaml" | "json"): string =>
   printPlain(plainProject(project), format);
 
-/** Without `paths`, only the paths of builds are relative. */
+/**
+ * `paths`: prints all paths as absolute, or all as the user typed them. Without it, only those of builds are relative.
+ */
 export function plainProject({ tree: given, reading }: Project, paths?: "absolute" | "typed"): Plain {
   const withPaths = (each: Tree): Tree =>
     each.kind === "scalar" ? { ...each, value: (paths && each[paths]) ?? each.value } : mapChildren(each, withPaths);
   const tree = withPaths(given);
+  // The variables are already substituted, so each remaining `$` is doubled to survive the next reading.
   const escaped = reading.interpolates ? mapTexts(tree, (text) => text.split("$").join("$$")) : tree;
   const entries = entriesOf(escaped);
+  // These keys are listed twice. The first occurrence decides a key's place in the output.
   const first = firstKeys.flatMap((name) => entries.filter(([key]) => key === name));
   return toPlain(mapping(tree.place, [...first, ...entries]));
 }

@@ -23,6 +23,7 @@ export type TaskRole = "replica" | "stranded" | "retired" | "canary";
 export function roleOf(task: Task): TaskRole {
   if (causeOf(task) === "canary") return "canary";
   if (!isWanted(task)) return "retired";
+  // `outage` is set when the task's node goes Down, and gets `endedAt` when the node returns.
   return task.outage !== undefined && task.outage.endedAt === undefined && isOnNode(task) ? "stranded" : "replica";
 }
 

@@ -47,7 +47,10 @@ export interface Work {
   readonly processorMs: number;
 }
 
-/** `failing`: the complaints tell why. `peer`: the other end of a stream does nothing. */
+/**
+ * `failing`: requests keep failing, and restic's error output tells why. `silent`: restic makes no progress. `peer`:
+ * the other end of a stream does nothing. `long`: the call has exceeded `callMsMax`.
+ */
 export type AbortReason = "failing" | "silent" | "peer" | "long";
 
 export class Watchdog {
@@ -57,6 +60,7 @@ export class Watchdog {
   #nowMs = 0;
   /** Until then, a restic that does nothing may be waiting to repeat a request. */
   #retriesUntilMs = 0;
+  /** When restic last made progress, and its counters at that time. */
   #mark = { atMs: 0, work: { bytes: 0, processorMs: 0 } };
   #peerSinceMs: number | undefined;
 
@@ -64,9 +68,11 @@ export class Watchdog {
     this.#patience = patience;
   }
 
+  /** Takes one line of restic's error output. `retried` names the request that it will repeat, if any. */
   complained(complaint: Complaint): AbortReason | undefined {
     const { text, retried } = complaint;
     if (retried === undefined) {
+      // `REQUEST operation successful after 2 retries` ends that request's failure, and counts as progress.
       if (this.#failingSinceMs.delete(text.replace(/ operation successful after.*/s, "")))
         this.#mark.atMs = this.#nowMs;
       return undefined;
@@ -101,6 +107,7 @@ export class Watchdog {
 function patienceFor(cause: Cause | undefined, request: string): number {
   if (lasting.includes(cause)) return 0;
   if (cause === "throttled") return retryMsMax;
+  // Reading the file `config` is how restic opens a repository.
   if (request.includes("<config")) return openMsMax;
   return cause === "unreachable" ? retryMsMax : errorMsMax;
 }

@@ -23,6 +23,7 @@ export function nodesInFullNetworks(view: View, taskId: string): ReadonlySet<str
 
 export function needsWithNetworks(view: View, spec: ServiceSpec, networkIds: readonly string[]): Needs {
   const networks = networkIds.map((id) => view.table("network").get(id));
+  // Only an overlay network has a `spec`. For each other network, the node needs its driver.
   const joinsOverlay = networks.some((network) => network?.spec);
   const drivers = networks.flatMap((network) => (network?.spec ? [] : [network?.driver ?? ""]));
   const encryption = networks.some((network) => isEncrypted(network?.spec));

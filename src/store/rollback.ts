@@ -10,6 +10,7 @@ import type { View } from "./view.ts";
 export function rollbackBlocker(view: View, service: Service): string | undefined {
   const from = specOf(view, service);
   const to = previousSpecOf(view, service);
+  // A sidecar can share the network namespace of another service, its owner. A rollback must not end that.
   if (to === undefined || !sharesNetwork(from) || sharesNetwork(to)) return undefined;
   return `a rollback would take it out of the network of ${sidecarLabel.of(from)?.owner}`;
 }

@@ -14,6 +14,7 @@ const pollMs = 20;
 export async function waitForDetachReports({ shared, request }: Call, bridge: Network): Promise<void> {
   const { node, clock } = shared.modules;
   const state = node.state();
+  // The store of the leader, or of this manager. A worker has none, and does not wait.
   const view = (node.control() ?? node.localControl())?.view;
   if (view === undefined || state.local !== "active") return;
   const isBehind = (): boolean =>

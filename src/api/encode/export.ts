@@ -36,6 +36,7 @@ export function encodeExport(stack: Stack, rights: Rights, withSecrets: boolean)
     ...allMountsOf(spec).map(mountedBuildOf),
   ]);
   const images = [...new Set(imageIds)].flatMap((id) => view.table("image").get(id ?? "") ?? []);
+  // An export contains only the stack's own images, and those of no stack if the caller is not limited to stacks.
   const mayHold = (image: Image) => image.stack === name || (image.stack === "" && managesStack(rights, undefined));
   return {
     Name: name,
@@ -79,6 +80,7 @@ function encodePayloads({ view, name }: Stack, withSecrets: boolean): readonly E
   return payloadKinds.flatMap((Kind) =>
     currentPayloads(view, Kind).flatMap((row) => {
       const { annotations, templating, data = [] } = row.spec ?? {};
+      // A config with `projectLabel` is Skep's own marker of the project, and not the user's.
       if (stackOf(row.spec) !== name || annotations?.labels[projectLabel] !== undefined) return [];
       return {
         Kind,
@@ -92,6 +94,7 @@ function encodePayloads({ view, name }: Stack, withSecrets: boolean): readonly E
 }
 
 function encodeImage({ id, platforms, manifests, blobs }: Image): ExportedImage {
+  // The first entry is the index, and each further one is the manifest of a platform.
   const Platforms = manifests.slice(1).map((text, at) => {
     const { config, layers } = JSON.parse(text) as { config: { digest: string }; layers: { digest: string }[] };
     const Layers = layers.map(({ digest }) => digest);

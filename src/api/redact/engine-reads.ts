@@ -24,6 +24,7 @@ export async function readEngine(
   query = call.request.query,
 ): Promise<ApiResponse> {
   const { redact } = route;
+  // `redact` is the route's rule for hiding values. Without one, or with an unsafe ID, only an admin may ask.
   if (redact === undefined || (call.id !== "" && !plainName.test(call.id)))
     throw missingPermission({ ...route, path: "*", permission: "admin" }, call.rights);
   const path = route.path.replace("{id}", call.id);
@@ -38,7 +39,7 @@ export async function readEngine(
   return jsonText(printJson(redact(parseJson(named))));
 }
 
-/** For JSON of the engine that a handler has read itself. */
+/** Hides the same parts from all but admins, in JSON of the engine that a handler has read itself. */
 export function forCaller({ rights }: Call, redact: Rule, json: string): string {
   return seesHost(rights) ? json : printJson(redact(parseJson(json)));
 }

@@ -126,6 +126,7 @@ function requireRestorable({ shared, query }: Call): void {
   const state = node.state();
   if (state.local === "inactive") return;
   if (state.local !== "active" || state.manager !== "no" || query.flag("drill")) throw unavailable(alreadyInSwarm);
+  // Stranded: the worker has no session with any manager.
   if (node.isStranded?.()) return;
   throw unavailable(
     `${alreadyInSwarm} If every manager is lost, restore again once 'skep system status' shows that this worker is not connected.`,

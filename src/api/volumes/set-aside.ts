@@ -7,10 +7,11 @@ import type { LeaderCall } from "../call.ts";
 import { invalid } from "../texts.ts";
 import { leaderPart } from "../to-leader.ts";
 
-/** `copies`: those that the request removes. Resolves with them as they are afterwards. */
+/** `copies`: the directory on each node that the request covers. Resolves with them as they are afterwards. */
 export async function setHomeAside(call: LeaderCall, copies: readonly SwarmVolumeCopy[]) {
   const { id: path, rights, request } = call;
   if (!hasPermission(rights, "admin")) throw permissionDenied("--set-aside needs the role admin", "needs-role-admin");
+  // The home is the node that has the current data. Other nodes have only leftover copies.
   const home = copies.find(({ Role }) => Role === "home");
   if (!isDirectoryPath(path) || (copies.length > 0 && home === undefined))
     throw invalid("--set-aside applies only to a directory on its home node, such as ./data");

@@ -21,6 +21,7 @@ export async function complete(
   io.stdout.write(lines.map((line) => `${line}\n`).join(""));
 }
 
+/** Loads the flags of a subcommand that parses its own arguments, but only if the command line names it. */
 async function withFlags(verb: Verb, words: readonly string[], io: Io): Promise<Verb> {
   return verb.rawFlags === undefined || !words.includes(verb.name) ? verb : { ...verb, flags: await verb.rawFlags(io) };
 }

@@ -11,5 +11,6 @@ export async function sshAddressOf({ user, host, port }: SshTarget, io: Io): Pro
   const all = await lookup(name, { all: true }).catch(() => []);
   const ipv4 = all.filter(({ family }) => family === 4);
   const [first, second] = new Set((ipv4.length > 0 ? ipv4 : all).map(({ address }) => address));
+  // A loopback address means a forwarded port, and a link-local one is of no use to other hosts.
   return second !== undefined || /^(127\.|::1$|fe80:)/.test(first ?? "") ? undefined : first;
 }

@@ -24,10 +24,7 @@ export interface Offer {
  */
 export const packageBytesMax = 256 * 1024 * 1024;
 
-/**
- * Enough for a package at 300 kbit/s.
- * The timeout for uploading and installing Skep on a host.
- */
+/** The timeout for uploading and installing Skep on a host. It is enough for a package at 300 kbit/s. */
 export const transferMs = 30 * 60_000;
 
 export function packageOf(name: string, kind: PackageKind, bytes: Uint8Array): Package {

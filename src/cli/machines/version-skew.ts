@@ -1,4 +1,4 @@
-// A release runs beside the release before it.
+// Which versions of Skep can share a swarm: a minor version works with the one before it, such as 0.11 with 0.10.
 
 /** Whether a daemon of `version` is too old to share a swarm with a daemon of `other`. */
 export function isTooOldFor(version: string, other: string): boolean {

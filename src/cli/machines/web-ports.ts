@@ -31,6 +31,7 @@ export async function testWebPorts(machine: Machine, address: string, hasProxy: 
       return { port, state: (await accepts(address, port)) ? "open" : "blocked" };
     }),
   );
+  // Replacing the listener with one that has no ports frees them again.
   await listen([]);
   return states;
 }

@@ -7,6 +7,7 @@ import type { Io } from "../io.ts";
 import type { ProgressView } from "./render.ts";
 
 export interface HintStyle {
+  /** Whether a service in this state gets a hint when it makes no progress. */
   explainsStall(convergence: Convergence): boolean;
   /** Of the hints with the same key, only the first is printed. */
   stallHints(explanation: Explanation, subject: Subject): readonly { readonly key: string; readonly text: string }[];
@@ -41,6 +42,7 @@ export const briefHints: HintStyle = {
 /** Prints the whole explanation for each new set of causes, followed by `lastLine`. */
 export function fullHints(io: Io, lastLine = ""): HintStyle {
   return {
+    // `MonitorLeftMs` is set only while all tasks run, and then there is nothing to explain.
     explainsStall: ({ MonitorLeftMs }) => MonitorLeftMs === undefined,
     stallHints(explanation) {
       const key = causesKey(explanation);

@@ -1,4 +1,4 @@
-// Compresses a part of a layer on another core.
+// Compresses a chunk of an image layer with gzip, in zlib's thread pool.
 
 import { promisify } from "node:util";
 import { constants, deflateRawSync, gzip, type ZlibOptions } from "node:zlib";
@@ -6,6 +6,7 @@ import { constants, deflateRawSync, gzip, type ZlibOptions } from "node:zlib";
 const slackBytes = 1_024;
 const sampleCount = 4;
 const sampleBytes = 8 * 1024;
+/** `matching` also searches for repetitions, and `coding` only shortens the frequent bytes. */
 const matching: ZlibOptions = { level: 1 };
 const coding: ZlibOptions = { level: 1, strategy: constants.Z_HUFFMAN_ONLY };
 
@@ -15,7 +16,10 @@ export function gzipMember(bytes: Buffer): Promise<Buffer> {
   return promisify(gzip)(bytes, { ...optionsFor(bytes), chunkSize: bytes.length + slackBytes });
 }
 
-/** In images, archives and hashes, the search for repetitions takes two thirds of the time, and saves nothing. */
+/**
+ * Searches for repetitions only if that saves 2% on a sample, or if the chunk is too small to sample. In pictures,
+ * archives and hashes, the search takes two thirds of the time, and saves nothing.
+ */
 function optionsFor(bytes: Buffer): ZlibOptions {
   const step = Math.floor(bytes.length / sampleCount);
   if (step < 8 * sampleBytes) return matching;

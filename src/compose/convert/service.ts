@@ -36,7 +36,7 @@ export interface StackService {
   readonly dependencies: readonly Dependency[];
   /** The network aliases that its keys ask for: its own, and those that `links` gives to other services. */
   readonly aliases?: readonly { readonly service: string; readonly alias: string }[];
-  /** For the owner of a network: the ports and the names of the labels that it has got from each sidecar. */
+  /** The ports and the names of the labels that it has taken over from each sidecar that shares its network. */
   readonly movedKeys?: readonly {
     readonly service: string;
     readonly ports: readonly PortConfig[];
@@ -89,6 +89,7 @@ export async function convertService(key: string, role: Role, scope: Scope): Pro
   const container = withComposeLabels(await convertContainer(key, service, scope), key, scope);
   const Mode = convertMode(service, role);
   const Networks = convertAttachments(service, role, scope);
+  // The network `host` or `none`, if the service uses it. With `network_mode: service:NAME`, the ports are kept.
   const portless =
     !namesAnother(service.at("network_mode")) && Networks.find(({ Target }) => Target === "host" || Target === "none");
   // Reading a key marks it as known, so that it gets no warning. Loading has applied the profiles already.
@@ -147,6 +148,7 @@ function convertRestartPolicy(service: Value): RestartPolicy | undefined {
   const requested = restartConditions.get(word);
   if (!policy.exists) return requested && { Condition: requested, MaxAttempts: Number(attempts ?? 0) };
   const Condition = policy.at("condition").word<"any" | "none" | "on-failure">();
+  // Both keys are set, and `deploy.restart_policy` wins. The user is warned only if `restart` asks for something else.
   if (requested !== (Condition ?? "any") || attempts !== undefined) restart.ignore("deploy.restart_policy applies");
   return {
     MaxAttempts: policy.at("max_attempts").number ?? 0,

@@ -19,7 +19,9 @@ export class Includes {
     this.parsed = parsed;
   }
 
-  /** `key`: the paths and the directory. */
+  /**
+   * Calls `read` once for each `key` (the paths and the directory) and `lookup` (the variables), and keeps the result.
+   */
   async once(key: string, lookup: Lookup, place: Place, read: () => Promise<Tree>): Promise<Tree> {
     const known = this.#merged.getOrInsertComputed(lookup, () => new Map<string, Tree>());
     if (!known.has(key) && ++this.#count > includesMax)

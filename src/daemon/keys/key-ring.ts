@@ -67,6 +67,7 @@ export class KeyRing implements KeyAtRest {
     }
   }
 
+  /** The TLS key as it is stored on disk: encrypted with autolock, and otherwise unchanged. `reveal` undoes it. */
   protect(pem: string): string {
     return this.#keys?.protect(pem) ?? pem;
   }
@@ -75,6 +76,7 @@ export class KeyRing implements KeyAtRest {
     return this.#keys?.reveal(pem) ?? pem;
   }
 
+  /** False if the stored TLS key must be written again, because autolock was turned on or off. */
   isInCurrentForm(pem: string): boolean {
     return this.#keys?.isInCurrentForm(pem) ?? true;
   }

@@ -5,6 +5,7 @@ import type { CreateContainer, EngineMount } from "../engine.ts";
 
 export function withCreatingBinds(config: CreateContainer, apiVersion: string): CreateContainer {
   const { Mounts = [], Binds = [] } = config.HostConfig;
+  // API 1.42 added the option CreateMountpoint to the long form.
   if (compareVersions(apiVersion, "1.42") >= 0 || !Mounts.some(needsShortForm)) return config;
   const HostConfig = {
     ...config.HostConfig,

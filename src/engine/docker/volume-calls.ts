@@ -64,6 +64,7 @@ export async function removeVolume(api: EngineApi, name: string, signal: AbortSi
   const request = { what: `remove volume ${name}`, signal, boundMs: bounds.workMs };
   const remove = () => ignoreNotFound(api.send("DELETE", path`/volumes/${name}`, request));
   await remove().catch(async (error: unknown) => {
+    // Skep protects a volume from a prune with a container that mounts it. If that blocks the removal, it goes first.
     const wasProtected =
       isKind(error, "FailedPrecondition") && (await unprotectVolume(api, name, signal).catch(() => false));
     if (!wasProtected) throw error;

@@ -34,6 +34,7 @@ export async function beginSnapshot(
   const record = backupRecordOf(store, id);
   const repository = target.repositoryOf(id);
   const nodeKeyId = await prepareRepository(id, { store, target, signal });
+  // Whether this is still the data of the earlier snapshots, and not a replaced or emptied volume.
   const continues = continuesGeneration(record, { ...data, isConfirmed });
   const isKnown = record.isPrepared && continues;
   // Even if the record knows the repository, its snapshots are listed from time to time. Unknown ones show that the
@@ -54,6 +55,7 @@ export async function beginSnapshot(
     // The volume has moved to another node, so the record must not name the old copy as its source.
     if (data.source && tx.table("volume").get(id)?.home !== data.source.nodeId)
       throw new SwarmError("Aborted", `volume ${id} was moved during its backup`);
+    // The repository is empty, so the record forgets its last snapshot and its last check.
     const gone = snapshots?.length === 0 && { last: undefined, check: undefined };
     change(tx, id, () => ({ ...begun, ...gone, loss, source: data.source, isPrepared: true, isRestored: false }));
   });
@@ -106,6 +108,7 @@ export async function forgetExpired({ id, pattern, keepMs }: BackupPlan, context
     let oldestStateMs: number | undefined;
     for (const repository of await repositoriesOf(id, context)) {
       const snapshots = await target.restic.snapshots(repository, signal);
+      // A shortened retention takes effect only after a delay, so that a stolen credential deletes nothing at once.
       const heldMs = keepMsOf(backupRecordOf(store, id), clock.now());
       const retention = { generation, keepMs: Math.max(keepMs, heldMs), periodMs: periodMs(pattern, clock.now()) };
       const old = new Set([...expiredSnapshots(snapshots, retention), ...replacedBefore(snapshots, oldestStateMs)]);

@@ -11,7 +11,10 @@ const ageMaxMs = 23 * 3_600_000;
 const forReadMs = 5_000;
 const allMs = 3_600_000;
 
-/** Never rejects: a record that cannot be measured keeps its size. For a read, only those without one are measured. */
+/**
+ * Never rejects: a record that cannot be measured keeps its size. `isForRead`: a user is waiting for the report, so
+ * only the records without a size are measured, and only for a few seconds.
+ */
 export async function measureBackups(modules: BackupModules, isForRead: boolean, signal: AbortSignal): Promise<void> {
   const { store, writer, clock, log } = modules;
   const settings = store.cluster?.backups;

@@ -15,6 +15,7 @@ const namesakesMax = 32;
 export function namesakesAfterBeat(view: View, nodeId: string): readonly Node[] {
   const nodes = view.table("node");
   const heard = nodes.get(nodeId);
+  // The distinction matters only if this node stores the data of some volume.
   const [volume] = view.table("volume").by("home", nodeId);
   if (!heard?.description || !volume) return [];
   return [...nodes.by("hostname", heard.description.hostname)].flatMap((node) => {

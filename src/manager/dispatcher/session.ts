@@ -294,6 +294,7 @@ export class Session implements Sender {
     if (!hasMore && this.#reports.stored === this.#reports.acknowledged) return undefined;
     if (!this.#hasSendPermit) this.#context.limiter.ask(this);
     if (!this.#hasSendPermit) return undefined;
+    // An acknowledgement uses up the turn only if nothing else waits.
     const acknowledgement = this.#acknowledgement();
     if (acknowledgement && hasMore) return acknowledgement;
     this.#hasSendPermit = false;

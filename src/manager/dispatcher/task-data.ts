@@ -96,6 +96,7 @@ function requiredData(view: View, task: Task): TaskData["required"] {
 function startsFirst(view: View, { serviceId, slot }: Task): boolean {
   const service = view.table("service").get(serviceId);
   if (service === undefined) return false;
+  // True if the old tasks have never written to their directories, so that they do not count as writers.
   const onlyReads = updatesReaders(service);
   if (
     (singleWriterDataOf(specOf(view, service)) !== undefined && !onlyReads) ||

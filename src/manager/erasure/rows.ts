@@ -37,6 +37,7 @@ export function objectsOf(view: View, stack: string): readonly StackObject[] {
     // An object stays if a service of another stack uses it, or if any project's file declares it as external.
     const user = users.find((each) => others.some((other) => other === each));
     const declaring = projects.find(({ declared }) => declared?.externalObjects.includes(`${kind} ${name}`))?.id;
+    // The stack's own file may declare it as external too.
     const ofProject = declaring && (declaring === stack ? "it is external" : `stack ${declaring} uses it`);
     return { kind, id, name, reason: user ? `service ${user.name} uses it` : ofProject };
   };

@@ -24,6 +24,7 @@ export class TaskContainers {
   async signal(tasks: readonly Task[], request: Omit<SignalRequest, "number" | "taskIds">): Promise<void> {
     const targets = [...Map.groupBy(tasks.filter(hasProcess), ({ nodeId }) => nodeId)].flatMap(([id, own]) => {
       const node = this.#view.table("node").get(id);
+      // A Down node is skipped if all these tasks were told to stop. Otherwise its silence fails the request.
       const isGivenUp = node?.status?.state === NodeState.DOWN && !own.some(isWanted);
       return node && !isGivenUp ? { node, taskIds: own.map((task) => task.id) } : [];
     });
@@ -33,6 +34,7 @@ export class TaskContainers {
         { $case: "signalTasks", value: { ...request, taskIds } },
         { withinMs },
       );
+      // An answer with a `kind` is a failed call.
       return "kind" in answer ? [`${nodeName(node)}: ${answer.message}`] : answer.errors;
     };
     const errors = (await Promise.all(targets.map(errorsOf))).flat();

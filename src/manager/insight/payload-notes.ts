@@ -8,6 +8,7 @@ import { servicesKeeping, versionsOf } from "../control/index.ts";
 
 export function oldPayloadNotes(view: View, { task }: ServiceSpec): readonly Note[] {
   return (["secret", "config"] as const).flatMap((kind) => {
+    // The current version comes first, so any later position is an old one.
     const old = referencesOf(task?.container, kind).filter(({ id, name }) =>
       versionsOf(view, kind, name).some((version, at) => at > 0 && version.id === id),
     );

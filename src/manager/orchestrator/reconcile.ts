@@ -121,6 +121,7 @@ class Reconciliation implements ReconcileResult {
     const left = this.#superviseSlots(context, resumed);
     if (left) this.remaining.addScan(id, left);
     else if (!this.#scale(id)) {
+      // The budget ran out while scaling. A recount does not scale a global service, so that needs a whole pass.
       if (isGlobal(context.spec)) this.remaining.addService(id);
       else this.remaining.addRecount(id);
     } else if (!this.#update(id)) this.remaining.addRecount(id);

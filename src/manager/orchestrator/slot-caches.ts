@@ -69,10 +69,12 @@ export class SlotCaches {
     const known = this.#caches.get(id);
     if (known === undefined) {
       const cache = new SlotCache(source, context);
+      // A cache is kept only if the source reports its uncommitted writes. Otherwise nothing could invalidate it.
       if (cache.size >= this.#cacheMinTasks && source.tasksWritten) this.#keep(id, cache);
       return { cache, read: cache.size };
     }
     this.#caches.delete(id);
+    // Inserting it again moves the cache to the end, as the most recently used.
     this.#caches.set(id, known);
     for (const ref of this.#entry?.touched.get(id) ?? []) known.invalidate(ref);
     return { cache: known, read: known.refresh(source, context) };

@@ -38,6 +38,7 @@ export async function siteFinding(
   sources: SiteSources,
 ): Promise<(() => Promise<Facts>) | "end" | undefined> {
   const { store, pastUsage, clock, time } = sources;
+  // `open` is the warning that the service has at present, if any.
   const { id, name, errorWarning: open } = service;
   if (!activityOf(service).hasTasks || replicasOf(specOf(store, service)) === 0) return "end";
   const { nowMs } = time;

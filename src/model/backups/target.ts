@@ -93,6 +93,7 @@ export function backupTargetKind(url: string): BackupTargetKind {
 }
 
 function checkUrl(url: string, kind: BackupTargetKind): void {
+  // Matches a login in the address, as in `rest:https://USER:PASSWORD@HOST`.
   if (kind !== "folder" && /^\w+:(?:https?:)?(?:\/\/)?[^/@:]*:[^/@]*@/.test(url)) {
     const names = [...variables[kind].required, ...variables[kind].optional].slice(0, 2).join(" and ");
     refuse(`the backup target must not contain a password: put ${names} into the file passed to --env-file`);

@@ -11,7 +11,7 @@ const messageMax = 500;
 export interface Note {
   /** The word after `skep.` in the feature's labels. */
   readonly feature: string;
-  /** `waiting`: the feature holds still for a normal reason. `warning`: a person should look at it. */
+  /** `waiting`: the feature does not act, for a normal reason. `warning`: a person should look at it. */
   readonly kind: "action" | "waiting" | "warning";
   /** One of a few fixed words, such as `scaled-up`. Metrics have it as a label. */
   readonly reason: string;

@@ -7,7 +7,7 @@ import { parseDurationMs } from "../labels/values.ts";
 import { defaultStopGracePeriod } from "../services/defaults.ts";
 
 const drainDefaultMs = 2_000;
-/** The time for an old task to finish its requests. */
+/** The time for an old task of a *site*, a service behind Skep's HTTP proxy, to finish its requests. */
 export const siteDrainMs = 30_000;
 /** The time for an old task to finish its requests while no other task serves, so that new requests wait. */
 export const lastTaskDrainMs = 15_000;

@@ -93,6 +93,7 @@ export function oneOffSpec(
     aliases: own?.hasAliases ? each.aliases : [],
     ipv4Address: undefined,
   }));
+  // `--service-ports` publishes the ports only on the run's own node, outside the routing mesh.
   const ports: readonly PortConfig[] = (own?.hasPorts ? (spec.endpoint?.ports ?? []) : []).map((port) => ({
     ...port,
     publishMode: PublishMode.HOST,
@@ -148,6 +149,7 @@ function composeLabels(spec: ServiceSpec, { name, labels }: OneOffContainer, job
   const key = given[composeServiceLabel] ?? spec.annotations?.name.slice(project.length + 1) ?? "";
   return {
     ...Object.fromEntries(Object.entries(given).filter(([label]) => labels.includes(label))),
+    // Compose's own labels, by which its tools recognize a one-off container of the service.
     [composeProjectLabel]: project,
     [composeServiceLabel]: key,
     [composeOneOffLabel]: "True",

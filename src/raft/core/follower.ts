@@ -63,6 +63,7 @@ export class Follower {
   /** The acknowledgement to send now. Undefined if none is due, or it would say nothing new. */
   takeAnswer(): AppendAnswer | undefined {
     const index = Math.min(this.#matched, this.#log.persisted);
+    // While entries are still being written, an acknowledgement is sent only if more of them are on disk than before.
     if (!this.#isAckPending || (index < this.#matched && index <= this.#acknowledged)) return undefined;
     this.#acknowledged = index;
     this.#isAckPending = index < this.#matched;

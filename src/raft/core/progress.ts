@@ -125,6 +125,8 @@ export class Progress {
       this.becomeProbe();
       return true;
     }
+    // While probing, only the answer to the latest probe counts. The next probe goes back to the hint, but never to
+    // an entry that the member has acknowledged.
     if (prev !== this.#next - 1) return false;
     this.#next = Math.max(Math.min(prev, hint + 1), this.#match + 1);
     this.#state.isWaiting = false;

@@ -239,6 +239,7 @@ export class TlsListener {
         if (connection.apiClients) apiClients.handshakeFailed(address);
       });
     }
+    // Queues the handshake. A peer that offers a protocol of managers goes first.
     this.#handshakes.ready(connection, !connection.apiClients && managersProtocols.some((name) => hello.offers(name)));
   }
 

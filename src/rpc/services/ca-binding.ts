@@ -28,6 +28,7 @@ async function issue(
 ): Promise<IssueResponse> {
   const { peer } = contextOf(call);
   const leader = requireLeader(manager);
+  // A peer with an invalid certificate is refused, unless it asks to renew an expired one. A joining node has none.
   if (peer.node === undefined && peer.problem !== undefined && call.request.expiredCertificate === "") {
     throw new SwarmError("PermissionDenied", unauthenticatedMessage(peer.problem));
   }

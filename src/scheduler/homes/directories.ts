@@ -113,6 +113,7 @@ function filledNodeOf(view: View, query: DirectoryQuery): string | undefined {
 /** Whether the slot's data has moved away from unmodified project files, which its new home gets from the managers. */
 function isResent(view: View, { user, path, answers }: DirectoryQuery, last: Task): boolean {
   // `laid` describes the project files that Skep has synced to this path on that node.
+  // The last task must have ended, or it could still change those files.
   const isUnchanged = !isOnNode(last) && answers.get(last.nodeId)?.laid?.isUnchanged;
   // A single file has no home, so a restore may leave the project's version as the only one.
   const isLost = (view.table("node").get(last.nodeId)?.status?.state ?? NodeState.DOWN) === NodeState.DOWN;

@@ -1,4 +1,5 @@
-// Finds the paths that a project mounts from its directory on a node, and that no home covers. One backup holds them.
+// Finds the paths that a project mounts from its *checkout*, its directory on a node. They share one backup. A
+// directory that Skep has tied to a node (its *home*) is left out, because it has a backup of its own.
 
 import type { Service } from "../../gen/skep/v1/objects.ts";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.ts";
@@ -22,7 +23,7 @@ import { type MountedPath, mountedPathsOf } from "../volumes/paths.ts";
 export const checkoutPathsMax = 200;
 
 export interface CheckoutPath extends MountedPath {
-  /** The labels of each of its services accept that it has no backup. */
+  /** Every service that mounts it has opted out of its backup by a label. */
   readonly isDeclined: boolean;
   readonly services: readonly Service[];
 }
@@ -53,6 +54,7 @@ export function checkoutsOf(view: View): readonly Checkout[] {
     const all = own.filter(({ path }) => !withParents(path).some((each) => homed.has(each))).map(withServices);
     const wanted = all.filter(({ isInProject, isDeclined }) => isOn && isInProject && !isDeclined);
     const nodeId = busiestNode(view, wanted);
+    // The backup is taken on one node, so it leaves out the paths that only tasks on other nodes mount.
     const isHere = (each: CheckoutPath) => {
       const nodeIds = nodesOf(view, each);
       return nodeIds.length === 0 || nodeIds.includes(nodeId);
@@ -71,6 +73,7 @@ export function checkoutsOf(view: View): readonly Checkout[] {
 
 /** Whether the service's labels accept that no backup holds what it mounts at this target. */
 export function declinesBackup(spec: ServiceSpec, target: string, isWritten = true): boolean {
+  // With `skep.data=prefer`, the service already accepts starting without the data that it wrote.
   if (backupSchedule.of(spec) === "off" || (dataPolicy.of(spec) === "prefer" && isWritten)) return true;
   return backupUnsaved.of(spec)?.some((path) => cleanPath(path) === cleanPath(target)) ?? false;
 }

@@ -100,6 +100,7 @@ export function backupPlansOf(view: View): readonly BackupPlan[] {
 export function hasUnconfirmedData({ id, record, row, blocker, checkout }: BackupPlan): boolean {
   if (id === stateId || checkout) return record.isUnconfirmed;
   if (row === undefined || blocker?.kind === "nothing" || isCopyLost(row) || row.isUnverified) return false;
+  // It also counts if the volume on the node, identified by its `mark`, is not the one that was last backed up.
   return record.isUnconfirmed || (record.last !== undefined && !!row.copy?.mark && !continuesBackups(record, row));
 }
 

@@ -1,4 +1,5 @@
-// Up to level 10, a row listed its copies in one field for each fact. Today it has one list. Pure.
+// Converts the rows that say which nodes have a copy of a volume. Up to format level 10, they have one list of nodes
+// for each fact. Later levels have a single list, `copies`. Pure.
 //
 // | in `copies`          | in a `volume` row                  | in a `replicaCopies` row        |
 // |----------------------|------------------------------------|---------------------------------|
@@ -20,6 +21,7 @@ import { takeRetired, withRetired } from "./retired-fields.ts";
 
 /** Any fields give a valid list, so that no stored data can fail an invariant. Of two entries for a copy, the first counts. */
 export function volumeWithOneList(stored: Volume): Volume {
+  // Splits the old lists (`retired`) off the row. Undefined: it has none.
   const taken = takeRetired(Volume, VolumeLists, stored);
   if (taken === undefined) return stored;
   const { row, retired } = taken;

@@ -1,4 +1,5 @@
-// Raises old data to `oldestRunningLevel`, whose fields the loops write unconditionally. Pure.
+// Raises the format version (*level*) of an old swarm's store to `oldestRunningLevel`, the oldest with which the leader
+// can run, because its loops always write the fields of that level. Pure.
 
 import type { Cluster, Network } from "../../gen/skep/v1/objects.ts";
 import { oldestRunningLevel } from "../agent-features.ts";

@@ -3,7 +3,11 @@
 import type { View } from "../view.ts";
 import type { Write } from "./writes.ts";
 
-/** Each token so far belongs to a restart, because any other change of the token has cleared the range. */
+/**
+ * Sets the end of that range to the highest token. A restart raises the token but keeps the containers, and the range
+ * tells it from a forced update. Each token so far belongs to a restart, because any other change has cleared the
+ * range.
+ */
 export function* boundsOfRestarts(view: View): Iterable<Write> {
   for (const service of view.table("service").all()) {
     if (service.restartedFrom === undefined || service.restartedTo !== undefined) continue;

@@ -111,9 +111,11 @@ function nodeLocalEndpoints(
 }
 
 function hostConfig(task: TaskAssignment, spec: ContainerSpec, { places, localNames, ...offer }: Joining): HostConfig {
+  // The primary network is the bridge of the first overlay network, or else the first network of this node.
   const network = places[0]?.bridge ?? localNames?.get(task.networks[0] ?? "") ?? task.networks[0];
   const dns = dnsOf(spec.dns ?? { nameservers: [], search: [], options: [] }, offer);
   const mounts = containerMounts(spec.mounts);
+  // `offer` has the DNS settings from Skep's name server, which may include a resolv.conf written for this task.
   const resolvConf =
     offer.resolvConf &&
     ({ Type: "bind", Source: offer.resolvConf, Target: resolvConfTarget, ReadOnly: spec.readOnly } as const);

@@ -38,14 +38,19 @@ export async function eraseStack(
   return EraseAnswer.fromPartial({ ...found, ...names, number: request.number, errors });
 }
 
-/** The removal of a task's container still sets volumes aside and copies logs. */
+/**
+ * Throws while a task is being removed, because that still renames volumes and copies logs, which would stay behind.
+ */
 async function requireNoTasks(stack: string, { tasks, engine }: EraseModules, signal: AbortSignal): Promise<void> {
   const hasTasks = tasks.assignments.some(({ serviceLabels }) => stackIn(serviceLabels) === stack);
   if (hasTasks || (await engine.list({ [stackLabel]: stack, [taskLabel]: "" }, signal)).length > 0)
     throw new Error("it is still removing the stack's containers");
 }
 
-/** A snapshot has all members of its pool, and Btrfs does not overwrite what it frees. */
+/**
+ * Reports the Btrfs pools in which erased data may remain, because they also hold a volume that stays. A snapshot
+ * covers its whole pool, and Btrfs does not overwrite what it frees.
+ */
 function notePools({ data, kept }: Findings, { pools }: EraseModules): void {
   for (const [pool, members] of Map.groupBy(pools?.members ?? [], (each) => each.pool)) {
     const staying = members.find(({ id }) => !data.has(id));
@@ -78,7 +83,9 @@ async function findImages(request: EraseRequest, found: Findings, modules: Erase
   }
 }
 
-/** A standby keeps the images and the files of its tasks, so it goes before them. */
+/**
+ * Deletes the standbys, this node's replicas of the volumes. They protect their tasks' images and files, so go first.
+ */
 async function dropStandbys(
   ids: readonly string[],
   { pools, engine }: EraseModules,

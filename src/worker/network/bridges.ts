@@ -8,7 +8,7 @@ import { bridgeName, type Kernel } from "./kernel.ts";
 
 /** Marks each of Skep's bridges in the engine, with the id of its overlay network. */
 export const networkLabel = "skep.network";
-/** Marks the bridges whose gateway is in the balancer. */
+/** Marks the bridges whose gateway address is in the network namespace of Skep's load balancer, and not on the host. */
 const gatewayLabel = "skep.gateway";
 
 const option = "com.docker.network.bridge";
@@ -230,9 +230,9 @@ export class Bridges {
   }
 
   /**
-   * Creates a bridge, with the id in its name if needed. This host may have another network of that name. A shared
-   * engine may get that network at any time, and a bridge of the same name would make the engine reject the tasks of
-   * Docker's swarm.
+   * Creates a bridge, with the id in its name if this host has another network of that name. An engine that is still in
+   * Docker's swarm (a *shared* one) may get such a network at any time, and a bridge of the same name would make it
+   * reject that swarm's tasks.
    */
   async #create(wanted: WantedBridge, signal: AbortSignal): Promise<string> {
     const config = bridgeConfig(wanted);

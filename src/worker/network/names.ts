@@ -223,6 +223,7 @@ export class Names {
   #outsideNames({ upstreams, fallback }: HostDns): Omit<NameUpdate, "zones"> {
     const { dnsClients, networks } = this.#modules;
     const tasks: Record<string, OutsideNames> = {};
+    // A task that also joins a network of this node, such as a bridge, reaches the outside unless that is internal.
     for (const { id, spec, nodeLocalNetworks } of dnsClients?.tasks() ?? []) {
       if (spec?.container?.dns?.nameservers.length) tasks[id] = "always";
       else if (nodeLocalNetworks.some(({ nodeLocal }) => !nodeLocal?.spec?.internal)) tasks[id] = "never";

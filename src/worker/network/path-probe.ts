@@ -27,10 +27,7 @@ const goodMs = 9_000;
 const needed = { toFail: 3, toFailNew: 5, toRecover: 2 };
 /** Failed probes, about 3 s each, before connections to an irreplaceable task on a Down node are reset. */
 const giveUpProbes = 10;
-/**
- * Paths to other nodes probed at once; more lost peers take longer than 30 s to show.
- * The maximum number of paths in one round.
- */
+/** The maximum number of paths in one round. If more peers are lost, they take longer than 30 s to show. */
 const pathsMax = 256;
 /** After this many rounds in which nothing could be sent, the results no longer count. */
 const errorsMax = 10;
@@ -163,6 +160,7 @@ export class PathProbe {
     this.#down = down;
   }
 
+  /** Whether the leader has lost the peer, and it has also ignored `giveUpProbes` probes in a row. */
   #isGivenUp(key: string): boolean {
     const health = this.#health.get(key);
     return this.#down.has(key) && health?.latest === "none" && health.streak >= giveUpProbes;

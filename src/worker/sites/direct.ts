@@ -19,6 +19,7 @@ export function directSites({ sites, rules }: RuledSites): RuledSites {
   const dependsOnPath = (routes: readonly ProxyRoute[]): boolean =>
     routes.some(({ path }) => path !== "") && routes.some(({ serviceId }) => isGuarded(rules.get(serviceId)));
   const direct = sites
+    // `closed`: a protected path has lost its route, and a wider route must not get its requests.
     .filter(({ routes, closed, hasSignIn }) => routes.length > 0 && !closed && !hasSignIn)
     .filter(({ routes }) => !routes.some(needsHop) && !dependsOnPath(routes));
   const used = new Set(direct.flatMap(({ routes }) => routes.map(({ serviceId }) => serviceId)));

@@ -25,7 +25,10 @@ const headMs = 60_000;
 const silenceMs = 3_600_000;
 /** How long HAProxy waits for one connection to a task. */
 export const connectSeconds = 2;
-/** The frontend behind the hop must give up first, because only its response is safe. */
+/**
+ * The inactivity timeout of the *hop*, the internal connection between HAProxy's two frontends. It exceeds `silenceMs`
+ * so that the second frontend gives up first, because only its response is safe.
+ */
 export const hopSilence = "65m";
 /** The inactivity timeout of a connection to a task after its client has closed; checked at this interval. */
 export const halfClosedMs = 30_000;
@@ -57,6 +60,7 @@ export function sizeLines(signsIn: boolean, { requestsMax, version }: Capacity &
     `tune.maxrewrite ${reservedBytesOf(signsIn)}`,
     `tune.http.maxhdr ${headersMax + 48}`,
     `tune.h2.max-concurrent-streams ${requestsMax === undefined ? streamsMax : smallHostStreamsMax}`,
+    // 208 stands for HAProxy 2.8.
     ...(version >= 208 ? [`tune.memory.hot-size ${cachedBuffers * bufferBytes}`] : []),
   ];
 }

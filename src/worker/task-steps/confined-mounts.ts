@@ -21,6 +21,7 @@ export const confinedMountsStep: MakeTaskStep = (task, modules) => {
     const expanded = (source: string): string =>
       expandSource(source, templateFacts(assignment, modules.node())) ?? source;
     for (const name of volumes.map(expanded)) {
+      // The swarm already knows this volume as the task's data on this node.
       const isKnown = Object.hasOwn(assignment.data?.required ?? {}, name);
       await requireOwnVolume({ name, stacks, isKnown }, modules, waits);
     }

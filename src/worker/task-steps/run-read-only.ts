@@ -19,7 +19,7 @@ export const runReadOnlyStep: MakeTaskStep = (task, { engine, log }) => {
       const { Mounts: given = [], Tmpfs = {} } = config.HostConfig;
       const declared = (await engine.imageVolumes?.(config.Image, task.calls)) ?? [];
       const targets = [...given.map(({ Target }) => Target), ...Object.keys(Tmpfs), ...declared].map(cleanPath);
-      // An earlier step may have mounted a volume of the service.
+      // An earlier step may have mounted one of the service's volumes at the path. The service sees the writes there.
       const isOwn = (path: string) => !given.some(({ Source, Target }) => Source && cleanPath(Target) === path);
       // The engine could not create a mount point in a read-only volume. If the command writes there, its client fails.
       const hasMountInside = (path: string) => targets.some((target) => target !== path && isWithin(target, path));

@@ -34,7 +34,7 @@ export type ReadLimitHits = (containerId: string, pid: number) => Promise<number
 /** The modules that all tasks of a node share. */
 export interface TaskModules extends RemovalModules, Omit<RequiredDataModules, "engine"> {
   readonly images: Images;
-  /** The pull that the task's stop waits for. */
+  /** The pull of the replacement's image, which must end before this task is stopped. */
   readonly awaitedPull: (taskId: string) => PrePull | undefined;
   /** How a task joins its overlay networks. Resolves once all its networks are ready. */
   readonly joining: (task: TaskAssignment, signal: AbortSignal) => Promise<Joining>;
@@ -42,6 +42,7 @@ export interface TaskModules extends RemovalModules, Omit<RequiredDataModules, "
   readonly publishPorts: ((container: string, signal: AbortSignal) => Promise<void>) | undefined;
   /** Resolves once the host's firewall applies to the host ports of all tasks. */
   readonly guardPorts?: (() => Promise<void>) | undefined;
+  /** Gives these endpoints of a running container the MAC addresses that follow from their IP addresses. */
   readonly deriveMacs?:
     | ((id: string, endpoints: Container["endpoints"], signal: AbortSignal) => Promise<void>)
     | undefined;
@@ -63,7 +64,7 @@ export interface TaskModules extends RemovalModules, Omit<RequiredDataModules, "
   readonly apiSocket: ApiSocket | undefined;
   /** Undefined: a task whose socket has a role is rejected. */
   readonly roleSockets: RoleSockets | undefined;
-  /** Undefined: a leader always hears this node. */
+  /** Whether this node is in contact with a leader. Undefined: it always counts as in contact. */
   readonly contact: Pick<LeaderContact, "isReachable"> | undefined;
   /** Takes the task out of this node's balancer and names, or puts it back. */
   readonly setIdle: (task: TaskAssignment, isIdle: boolean) => void;
@@ -81,9 +82,9 @@ export interface TaskModules extends RemovalModules, Omit<RequiredDataModules, "
   readonly leases?: Leases | undefined;
   readonly gate: WriteGate;
   readonly quiesced: QuiescedVolumes;
-  /** Creates and starts. Their bound suits the engine. */
+  /** Limits how many containers are created and started at once, to what the engine can handle. */
   readonly starts: Semaphore;
-  /** Stops and removals: they never wait for starts. */
+  /** A separate limit for stops and removals, so that they never wait for starts. */
   readonly stops: Semaphore;
   readonly random: Random;
   readonly nodeId: string;
@@ -94,7 +95,7 @@ export interface TaskModules extends RemovalModules, Omit<RequiredDataModules, "
   /** Stores whether a task's container must be started again, in case this daemon ends first. */
   readonly remember: (taskId: string, kind: "interrupted" | "resumed") => void;
   readonly storeMemo: (taskId: string, memo: ContainerMemo) => void;
-  /** What the engine said last. */
+  /** Whether the engine had `live-restore` on when it last responded. */
   readonly hasLiveRestore: () => boolean | undefined;
   /** Called when the engine gave no answer. */
   readonly onEngineUnresponsive: () => void;

@@ -9,8 +9,8 @@ import { readyLine } from "../../progress/sites.ts";
 import { retryDuringOutage } from "../../progress/wait.ts";
 
 /**
- * The leader ignores the first seconds of a new task, and a proxy reports every 2 s.
- * The time that `secret rotate` and `config rotate` watch the responses of sites.
+ * The time that `secret rotate` and `config rotate` watch the responses of sites. The leader ignores the first seconds
+ * of a new task, and a proxy reports every 2 s.
  */
 const watchMs = 10_000;
 

@@ -6,6 +6,7 @@ import { shapeOf } from "../../../docker/index.ts";
 export function inGoFieldOrder<T extends object>(type: string, value: T): T {
   // These two fields come from an embedded struct, whose fields Go merges into the others.
   const keys = ["Name", "Labels", ...shapeOf(type).keys()];
+  // Only a ServiceSpec begins with them. For any other struct, the search skips these two.
   const first = type === "swarm.ServiceSpec" ? 0 : 2;
   const rank = (key: string): number => {
     const at = keys.indexOf(key, first);

@@ -51,6 +51,7 @@ export const move = verb({
       const begun = await client.post<MoveStarted>(path, { query: { node } });
       for (const volume of begun.Volumes) moved.add(volume);
       io.stdout.write(`${begun.Volumes.join("\n")}\n`);
+      // Without an ID, no move has begun.
       if (begun.ID === "") io.stderr.write(`volume ${each === id ? name : each} is already on ${begun.Hostname}\n`);
       else if (!invocation.flags.detach) await follow(path, begun, invocation);
     }
@@ -59,7 +60,10 @@ export const move = verb({
 
 const movePath = (id: string): string => `/skep/v1/volumes/${segment(id)}/move`;
 
-/** A directory without a home stands for the directories with one inside it. */
+/**
+ * The volumes or directories to move. Skep ties each one with data to a node, its *home*. If `./data` has no home, but
+ * `./data/db` and `./data/cache` have, then `./data` stands for those two.
+ */
 async function homesAt(id: string, client: Client): Promise<readonly string[]> {
   const records = isDirectoryPath(id) ? await fetchVolumeRecords(client) : [];
   const homes = records.flatMap(({ Name, Home, Services }) =>
@@ -109,6 +113,7 @@ async function untilEnded(
     const status = await retryDuringOutage(() => client.get<MoveStatus>(path, { signal }), io, signal);
     const { Move } = status;
     if (Move?.ID === begun.ID) bar?.show(steps[Move.Phase], Move.DoneBytes, Move.TotalBytes);
+    // The move is over. The wait goes on while the old copy of a directory has yet to be renamed.
     else if (!status.SettingAside) return status;
     await io.sleep(pollMs, signal);
   }

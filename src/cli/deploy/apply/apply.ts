@@ -72,6 +72,8 @@ async function removeServices(plan: ProjectPlan, context: CommandContext): Promi
   const first = operationsOf(plan, "remove service").filter(({ succession }) => !succession);
   for (const [wave, services] of Map.groupBy(first, ({ wave }) => wave)) {
     const objects = services.map(({ name, id }) => ({ kind: "service", name, id }));
+    // Waves are groups that are removed in order, such as an application before its database. The services of a wave
+    // also release their retained anonymous volumes.
     await removeAll(objects, context, wave === undefined ? {} : { releaseVolumes: true });
     // The tasks of a wave must have stopped before the next wave is removed.
     if (wave === undefined) continue;

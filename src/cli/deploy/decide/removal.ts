@@ -31,6 +31,7 @@ function planDown(project: Outline, request: RemovalRequest, snapshot: RemovalSn
   const { name } = project;
   const { targets, deletesVolumes } = request;
   const { members, objects, recordId } = snapshot;
+  // A preview is a temporary copy of a stack, as for a pull request. `targets` are the services on the command line.
   if (snapshot.isPreview && targets.length === 0) {
     if (deletesVolumes) return { operations: [{ type: "remove preview", name, reasons: ["with all of its volumes"] }] };
     const fix = `add --volumes, or use 'skep compose -p ${name} stop'`;

@@ -26,11 +26,13 @@ export function hasImageAlready(mount: LocalMount, image: string, context: Comma
 async function hasBuild({ stack, service, members }: LocalMount, image: string, context: CommandContext) {
   const repositoryOf = (name: string) => name.split("@")[0];
   const builds = members.map(({ Spec }) => imageOf(Spec)).filter((each) => repositoryOf(each) === repositoryOf(image));
+  // The stack's services run other builds of this repository, so this one is new.
   if (builds.length > 0 && !builds.includes(image)) return false;
   const [[stored], { Releases }] = await Promise.all([
     context.client.get<readonly StoredImage[]>("/skep/v1/images", { query: { name: image } }),
     readHistory(stack, context),
   ]);
+  // The service's last deploy. A release without an author is not a deploy.
   const release = Releases.find(({ Author, Changed }) => Author !== undefined && Changed.includes(objectName(service)));
   return stored !== undefined && Date.parse(stored.CreatedAt) <= Date.parse(release?.CreatedAt ?? service.UpdatedAt);
 }

@@ -24,6 +24,7 @@ export async function readState(
     services ?? (command === "compose" ? readRecord(name, client).then((record) => record.services) : new Map()),
   ]);
   const hasJobs = members.some(({ Spec }) => isJob(Spec));
+  // The state of the tasks matters only for a Compose project, or for a stack with jobs.
   const isCompose = command === "compose" && members.length > 0;
   const [convergences, tasks] = await allInOrder([
     isCompose || hasJobs ? new ConvergencePoller({ stack: name }, context).poll() : new Map(),

@@ -1,5 +1,5 @@
 // Compares the published ports of a host with what its ufw or firewalld allows. NAT takes their packets past the input
-// rules. The daemon copies those for the ports of services, and nobody does for `docker run -p`.
+// rules. Skep's daemon applies those rules to the ports of services, but nothing applies them to `docker run -p`.
 import { addressFacing } from "../addresses.ts";
 import { type CheckResult, someOf, warning } from "../diagnostic.ts";
 import type { Host } from "../facts.ts";
@@ -15,7 +15,8 @@ export function firewallBypass(host: Host): { problems: readonly CheckResult[]; 
   const ports = (host.translations ?? []).flatMap(({ port, toAddress }) => {
     const family = toAddress.includes(":") ? "ip6" : "ip";
     if (family === "ip6" && !host.ipv6) return [];
-    // Without the translation, the port is one of the host's own.
+    // Simulates the port without NAT, as if a program of the host had it. Only a port that is then closed can be a
+    // bypass.
     if (accessTo({ ...host, translations: [] }, port, family, objects) !== "closed") return [];
     return { port, access: accessTo(host, port, family, objects) };
   });

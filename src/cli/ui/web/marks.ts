@@ -1,4 +1,4 @@
-// Gives a chart its time axis and its marks, and a period its events.
+// Computes the time axis of a dashboard chart, the marks that show events on it, and the events of a selected period.
 
 import type { Coverage, JournalEntry, PastPeriods } from "../../../docker/index.ts";
 import type { BoardEvent } from "../../board/board.ts";

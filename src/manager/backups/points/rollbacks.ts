@@ -1,6 +1,7 @@
 // Carries out the steps of a rollback that restore volumes. All of its state is in the stack's lock.
 //
-// 1. Each volume gets a staging copy of its point, while the stack runs. A failure so far has changed nothing.
+// 1. Each volume gets a staging copy of its *point*, the data saved with the release. The stack still runs, and a
+//    failure so far has changed nothing.
 // 2. The stack is stopped, and the copies take the volumes' names.
 // 3. The transaction that records a volume's restore makes its set-aside copy a point of the rollback, and ends its step.
 //
@@ -83,6 +84,7 @@ export class DataRollbacks extends LeaderLoop<Modules> {
     const steps = (held?.token === lock.token && held.rollback?.steps.filter(isDataStep)) || [];
     if (steps.length === 0) return;
     const own = () => allPoints(store).filter(({ volume }) => steps.some(({ name }) => name === volume));
+    // Waits while a point of these volumes is being taken or uploaded, or a backup or restore has locked one of them.
     while (own().some(isOpenPoint) || steps.some(({ name }) => archives.locks.has(name)))
       await sleep(clock, pollMs, signal);
     const orders: RestoreOrder[] = [];
@@ -108,15 +110,19 @@ export class DataRollbacks extends LeaderLoop<Modules> {
     const home = store.table("node").get(to);
     // Only a user can tell that its host is off, so that the data may go elsewhere.
     if (home?.status?.state === NodeState.DOWN) throw new SwarmError("Unavailable", `node ${nodeName(home)} is down`);
+    // The point is a snapshot in the node's Btrfs pool, and can be restored only there.
     if (snapshot !== undefined && point.isInPool) {
       const kept = from === to ? await recovery.points.list(volume, { needsAnswer: true }) : [];
       if (kept.some(({ id }) => id === snapshot))
         return { volume, nodeId: to, source: recovery.points.sourceOf(volume, snapshot) };
       throw new SwarmError("NotFound", `the pool of ${dataName(volume)} no longer has the restore point`);
     }
+    // The point is the data that an earlier rollback has set aside, and it is still in the same pool.
     if (aside && from === to && isInPool(store.table("volume").get(volume)))
       return { volume, nodeId: to, source: recovery.points.sourceOf(aside, "") };
+    // The point is in the backup target.
     if (snapshot !== undefined) return recovery.orderOfSnapshot(volume, snapshot, signal);
+    // Any other set-aside data is copied from its node. Without any, the volume had no files, and is emptied.
     const fill: RestoreSource["fill"] = async () => {
       const order = { volume, moveId, from, to, isSnapshot: true, isFinal: true };
       if (aside) await copier.copy({ ...order, directory: aside }, () => {}, signal);

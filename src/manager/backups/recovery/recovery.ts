@@ -95,11 +95,13 @@ export class Recovery {
   /** `id`: a volume's name, or `stateId`. */
   snapshots(id: string, client: AbortSignal): AsyncIterable<ArchiveEvent<SnapshotList>> {
     return this.#modules.archives.follow(async ({ signal }) => {
+      // *Points* are local snapshots in the Btrfs pool of the volume's node. They need no backup target.
       const points = await this.points.list(id);
       const isLocalOnly = points.length > 0 && !this.#modules.store.cluster?.backups;
       const snapshots = isLocalOnly ? [] : await this.#catalog.snapshotsOf(id, signal);
       // This throws the error that explains why there is no snapshot.
       if (snapshots.length + points.length === 0) this.#catalog.choose(id, snapshots, {});
+      // The snapshot that the volume was last restored from counts as the latest, until a later backup is confirmed.
       const latest = this.#catalog.restoredOf(id, snapshots) ?? latestSnapshot(withoutIncidental(snapshots));
       const releases = releasesBySnapshot(this.#modules.store, id);
       const Snapshots = [...snapshots, ...points].map((each) => {
@@ -127,6 +129,7 @@ export class Recovery {
       return this.#modules.archives.follow((reporter) => this.#checkouts.restore(request, reporter), client);
     if (request.isFromStandby)
       return this.#modules.archives.follow((reporter) => this.#standbys.restore(request, reporter), client);
+    // Companions are further volumes for the same node. Either all are restored, or none.
     const requests = [request, ...(request.companions ?? []).map((each) => ({ ...request, ...each }))];
     return this.#modules.archives.restoreFrom(async (reporter) => {
       const { signal } = reporter;
@@ -145,6 +148,7 @@ export class Recovery {
         this.#orders.orderOf({ ...own, ...(nodeId && { nodeId }) }, snapshots),
       );
       const [first] = orders;
+      // The lost project files of the volumes' services come first, so that no task starts on its data without them.
       if (first && request.isOnlyIfLost)
         await this.#checkouts.restoreBefore(
           orders.map(({ volume }) => volume),
@@ -185,6 +189,7 @@ export class Recovery {
     return archives.follow(async ({ signal, progress }) => {
       const endMs = clock.monotonic() + (waits ? settleMs : 0);
       let losses = await findLosses(this.#modules);
+      // An `open` loss is undecided, as when a node that may have the data has not responded yet.
       while (clock.monotonic() < endMs && losses.some(([, { kind }]) => kind === "open")) {
         progress("asking");
         await sleep(clock, askAgainMs, signal);
@@ -218,7 +223,10 @@ export class Recovery {
     return secretWarnings(this.#modules.store);
   }
 
-  /** Returns the list of the last plan, if the request names a snapshot in it. Nothing is deleted on such an old answer. */
+  /**
+   * Reuses the snapshots that the last plan has listed, if the request names one of them. A restore that first deletes
+   * the present files (`overwrites`) always lists them again.
+   */
   #plannedFor({ volume, choice, overwrites }: SnapshotRestoreRequest): readonly BackupSnapshot[] | undefined {
     const planned = this.#planned;
     const listed = planned?.listed.get(volume);

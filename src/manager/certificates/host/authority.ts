@@ -56,7 +56,7 @@ class AcmeAuthority implements Authority {
     await this.#client.account(this.#signal);
     const order = (await this.#post(open.url).catch(unless(401, 403, 404)))?.json;
     if (order === undefined) return { status: "gone" };
-    // The order exists, so its missing parts will come.
+    // The order exists, so a 404 for its authorization or its certificate only means that they are not there yet.
     return (await this.#continue(order, open).catch(unless(404))) ?? { status: "waiting" };
   }
 

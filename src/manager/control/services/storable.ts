@@ -1,4 +1,5 @@
-// Refuses specs that an older manager of the swarm could not keep.
+// Refuses specs that an older manager of the swarm could not keep. A *level* is a version of the stored format, and the
+// cluster's level is the newest that all managers support.
 
 import { NodeState } from "../../../gen/skep/v1/objects.ts";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.ts";

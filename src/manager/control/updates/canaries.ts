@@ -56,6 +56,7 @@ export function withRollout(tx: Transaction, before: Service, after: Service): S
   // The canaries begin, or start over with other tasks. Otherwise the waiting ones stay, as after a change of scale.
   if (status?.canary === undefined || changesTasks(tx, before, after))
     return withoutNote({ ...kept, updateStatus: canariesStarting }, "canary");
+  // A new revision shows them as starting again, unless the user has paused the update.
   const isAsBefore = status.isPausedByUser || after.revision === before.revision;
   const { state, message } = isAsBefore ? status : canariesStarting;
   return { ...kept, updateStatus: { ...status, state, message } };

@@ -7,6 +7,7 @@ import { dataUsesOf, stackIn, stackOf } from "../../../model/index.ts";
 import { slotsWithData, type Transaction } from "../../../store/index.ts";
 
 export function recordStackVolumes(tx: Transaction, service: Service, spec: ServiceSpec): void {
+  // The job of a one-off task only borrows the volumes of its service.
   if (service.oneOffOf) return;
   for (const { id, mount } of slotsWithData(tx, service).flatMap((slot) => dataUsesOf(spec, service.id, slot))) {
     const row = tx.table("volume").get(id);

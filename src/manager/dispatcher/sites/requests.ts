@@ -39,6 +39,7 @@ export class SiteRequestCounts implements RequestFacts {
   readonly #history: RequestHistory;
   readonly #totals = new Map<string, SideCounts>();
   readonly #times = new Map<string, Pick<RequestSums, "timed" | "totalMs">>();
+  /** The recent reports, by node. The other maps are by service. */
   readonly #periods = new Map<string, readonly Period[]>();
   /** The newest reports of each service since its last success, with the wall time at which their period began. */
   readonly #failures = new Map<string, readonly { readonly fromMs: number; readonly errors: number }[]>();
@@ -69,6 +70,7 @@ export class SiteRequestCounts implements RequestFacts {
     const fromMs = this.#clock.now() - periodMs;
     for (const [id, { requests: all, errors }] of byService) {
       const failure = { fromMs, errors };
+      // One successful request ends the run of failures.
       if (errors < all) this.#failures.delete(id);
       else if (errors > 0) this.#failures.set(id, [...(this.#failures.get(id) ?? []), failure].slice(-failuresMax));
     }

@@ -34,9 +34,9 @@ export async function planNode(
   const { view } = control;
   const { id, spec } = control.nodes.dryRun(request.node, request.spec).node;
   const drained = spec?.availability === NodeAvailability.DRAIN ? [...view.table("task").by("node", id)] : [];
-  // A home is the node to which Skep ties a volume or directory. The directories of these tasks get one in the draft,
-  // so that the plan covers them. Unless the request sets `movesDirectories`, that applies only to a task that holds a
-  // directory, because it stays with that directory as it would with a home.
+  // A drain moves only the directories that Skep has tied to their node, their *home*. So the draft gives one to the
+  // directories of these tasks. With `movesDirectories` that covers all tasks, and otherwise each task that is the only
+  // writer of a directory with content, because such a task stays with its directory as if that had a home.
   const tasks = drained.filter((task) => spec?.movesDirectories ?? heldDirectoryOf(view, task));
   const adopted = await findUnhomedDirectories(view, volumes, tasks);
   const { draft } = control.nodes.dryRun(request.node, request.spec);
@@ -77,6 +77,7 @@ async function planWith(
     Services.push(planDrainedService(draft, service, tasksOf.get(service.id) ?? [], { nodes, nowMs, data }));
     await turn();
   }
+  // The node may also have the data of slots without a task, as in a service that is scaled to 0. That moves too.
   const hasData = [...draft.table("volume").by("home", node.id)].length > 0;
   for (const service of hasData ? [...draft.table("service").all()] : []) {
     data.moveIdle(service, specOf(draft, service), node.id);

@@ -127,6 +127,7 @@ export class GroupFacts {
     // The new node has proven usable if the group's data is there, or a member has its container there.
     if (!target?.data && !there.some((each) => stateOf(each) >= TaskState.READY)) return false;
     if (this.#lacksDirectoryBeside(there, task)) return false;
+    // A task of this service is already there, so the node accepts it. Otherwise the scheduler's filters decide.
     if (there.some(({ serviceId }) => serviceId === task.serviceId)) return true;
     const request = placementRequest(view, task.serviceId, this.#spec, task.networkIds);
     const from = view.table("node").get(task.nodeId);

@@ -13,12 +13,15 @@ import {
 } from "../../../model/index.ts";
 import { isRollingBack, isTaskDirty, mayStay, type ServiceContext } from "../service-context.ts";
 
-/** False if two tasks of the slot would write to its only copy. */
+/** False if the slot has data that allows only one writer, such as a database's volume. `slot`: the slot's tasks. */
 export function mayOverlap(context: ServiceContext, slot: readonly Task[]): boolean {
   return !context.hasSingleWriter(slot[0]?.slot ?? 0);
 }
 
-/** `isRollback`: whether the order set for rollbacks counts. */
+/**
+ * `isRollback`: whether the order set for rollbacks counts. `updatesReaders` is true if the old tasks have never
+ * written to their directories, so that the update may start first.
+ */
 export function startsFirst(context: ServiceContext, slot: readonly Task[], isRollback = false): boolean {
   return (
     effectiveUpdateConfig(context.spec, isRollback, updatesReaders(context.service)).order ===
@@ -28,7 +31,10 @@ export function startsFirst(context: ServiceContext, slot: readonly Task[], isRo
   );
 }
 
-/** Whether the slot's next task needs the container of a present one. */
+/**
+ * Whether a restart of a Compose service is under way. The next task then reuses the container of an outdated (*dirty*)
+ * task, which must stop first.
+ */
 function isRestarting(context: ServiceContext, slot: readonly Task[]): boolean {
   const { service, spec } = context;
   if (service.restartedFrom === undefined || !keepsContainers(spec)) return false;
@@ -39,6 +45,7 @@ function isRestarting(context: ServiceContext, slot: readonly Task[]): boolean {
 
 /** The order for the tasks that the slot has now. A drain uses the order of updates, even during a rollback. */
 export function isSlotStartFirst(context: ServiceContext, slot: readonly Task[]): boolean {
+  // A task that should run must leave its node, because the node is drained or its group is elsewhere.
   const isDrained = slot.some((task) => isWanted(task) && !mayStay(context, task));
   return startsFirst(context, slot, isRollingBack(context.service) && !isDrained);
 }

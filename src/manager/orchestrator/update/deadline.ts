@@ -35,7 +35,6 @@ import { isCreatedByUpdate, isRollingBack, isUpdating, type ServiceContext } fro
 /**
  * After this long without progress a task of an update has failed. A slot without a running task stops delaying the
  * update, too.
- * The timeout for an updated task that makes no progress.
  */
 export const progressDeadlineMs = 10 * 60_000;
 /**
@@ -60,13 +59,15 @@ export function overdueInMs(context: ServiceContext, task: Task, isUnplaced = fa
   if (!isWanted(task) || isDelayed || awaitsPoint || stateOf(task) >= TaskState.RUNNING) return undefined;
   const siteMs = siteDeadlineOf(context, task);
   if (siteMs === undefined) return deadlineLeftMs(context, task);
+  // The task belongs to a site, a service with HTTP routes. Its deadline can change without an event, so the result
+  // is at most the time until the next check.
   if (startOf(context, task)?.mayBeMigrating) return siteRecheckMs;
   const sinceMs = task.status?.container?.closedPorts ? statusAtMs(task) : millis(task.meta?.updatedAt);
   return Math.min(siteRecheckMs, Math.max(0, siteMs - context.ageMs(task, sinceMs)));
 }
 
 function startOf(context: ServiceContext, task: Task): Starting | undefined {
-  // `isDown` reads all tasks of the service, and matters only for a closed port.
+  // `isDown` (no task of the service runs) reads all its tasks, and matters only for a closed port.
   const readiness = context.readiness(task, task.status?.container?.closedPorts !== undefined && context.isDown());
   return readiness.kind === "starting" ? readiness : undefined;
 }

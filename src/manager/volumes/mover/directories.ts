@@ -25,7 +25,10 @@ export function outermost(volumes: readonly Volume[]): readonly Volume[] {
   return volumes.filter(({ id }) => !volumes.some((other) => covers(other.id, id)));
 }
 
-/** Why the group stays unless a user asks for its move. Programs on the host may use its directories. */
+/**
+ * Why the *group*, the data that moves together, stays on its node (`home`) unless a user asks for its move. Programs
+ * on the host may use its directories.
+ */
 export function consentBlocker(view: View, group: Pick<Group, "home" | "volumes">): string | undefined {
   const [first] = directoriesOf(group);
   if (first === undefined || view.table("node").get(group.home)?.spec?.movesDirectories) return undefined;

@@ -1,4 +1,5 @@
-// Has a node promote its snapshot, and changes the homes of data whose host is lost.
+// Fails volumes over to their *standby*, the node that has replicated snapshots of them. That node makes a snapshot the
+// live data, and replaces the lost host as the volumes' *home*.
 
 import { type Log, newId, type Random, SwarmError } from "../../../base/index.ts";
 import { StandbyOrder, type StandbyState, TransferStep } from "../../../gen/skep/v1/transfer.ts";
@@ -35,6 +36,7 @@ export class Promoter {
     const { to, members, snapshot } = promotion;
     const [answer] = await volumes.list({ names: members, nodeIds: [to], isBrief: true });
     if (!answer?.copies) throw new SwarmError("Unavailable", `node ${jobs.nameOf(to)} did not list its volumes`);
+    // The first transaction lists the copies that the node is about to have, and the second changes the homes.
     const present = answer.copies.map(({ name }) => name);
     await writer.update((tx) => {
       confirm(tx);

@@ -1,4 +1,4 @@
-// Writes a promotion to the store. Pure.
+// Writes to the store that a standby, the replicated copy of some volumes on another node, becomes their data. Pure.
 //
 // For example, `shop_db` has its home on A, and a standby on B in epoch 1:
 //
@@ -15,17 +15,17 @@ import { copiesRowOf, raiseGeneration, type Transaction, type View, withNodes } 
 
 export interface Promotion {
   readonly standbyId: string;
-  /** The ids of the present home, or "" if the store knows none, and of the node that has the snapshot. */
+  /** The ids of the *home*, the node with the current data ("" if unknown), and of the node with the snapshot. */
   readonly from: string;
   readonly to: string;
   readonly snapshot: StandbySnapshot;
-  /** The snapshot's members that become the data. */
+  /** The volumes and directories in the snapshot that become the data. */
   readonly members: readonly string[];
 }
 
 /** A promotion whose node has the data. */
 export interface Promoted extends Promotion {
-  /** The pool's name on that node, and the epoch that the node now requires. */
+  /** The Btrfs pool's name on that node, and the epoch that it now requires. Each change of roles raises the epoch. */
   readonly pool: string;
   readonly epoch: number;
   /** The new names of the node's older copies, by member. */
@@ -67,6 +67,7 @@ export function recordFailover(tx: Transaction, promoted: Promoted): void {
       : ({ by: "takeover", to, since: wallTime(snapshot.timeMs) } as const);
     const copy = { state: HomeCopyState.PRESENT, mark: "" };
     tx.put("volume", { ...copyTransitions.homeChanged(listed, nodes, change), copy, arrival: undefined });
+    // The data has gone back in time, so its backups begin a new series.
     raiseGeneration(tx, row.id, to, {});
   }
   recordPromotion(tx, promoted);

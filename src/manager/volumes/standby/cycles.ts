@@ -1,4 +1,4 @@
-// Repeats the cycle between one home and its standby, in one epoch, and tells when the standby has fallen behind.
+// Keeps copying a pool of volumes from its node, the *home*, to a *standby* node, and tells when that falls behind.
 
 import { asError, type Clock, isKind, messageOf, orAborted, SwarmError, Wake } from "../../../base/index.ts";
 import type { Standby } from "../../../gen/skep/v1/standby.ts";
@@ -77,6 +77,7 @@ export class Cycles {
 
   /** Why the standby is behind. Empty: it is not. Undefined: it is too early to tell. */
   get fault(): string | undefined {
+    // During the first copy, or before it is late, the result is "" once a cycle has succeeded, and undefined before.
     if (this.isFirstCopy || this.#modules.clock.monotonic() - this.#sinceMs < lateMs) return this.copied && "";
     return this.#failure ? messageOf(this.#failure) : "the changes are copied more slowly than they are written";
   }

@@ -196,6 +196,7 @@ export class Restore {
   async whileStopped<T>(work: () => Promise<T>, { signal, progress }: ProgressReporter): Promise<T> {
     const { store, writer, moves } = this.#modules;
     if (successorOf(store, this.#order.volume)) await writer.update((tx) => this.#followSuccessor(tx));
+    // Only tasks on the volume's *home*, the node with its current data, use it. Elsewhere there is nothing to stop.
     if (requireReplaceable(store, this.#order)?.home !== this.#order.nodeId) return work();
     // Clients show `stopping` as a short stop.
     progress(this.#order.beforeErase ? "preparing" : "stopping");
@@ -302,13 +303,14 @@ export function requireReplaceable(view: View, { volume, nodeId, isHomeOff }: Re
   const row = view.table("volume").get(volume);
   if (row?.move) throw new SwarmError("FailedPrecondition", `volume ${volume} is being moved, backed up or restored`);
   requireNoInnerWriter(view, volume, nodeId);
-  // Under `prefer`, a task may be about to start on another copy. It would go on there, and the restore would be lost.
+  // With `skep.data=prefer`, a task may be about to start on another node. It would go on there, without the restore.
   const successor = successorOf(view, volume);
   if (successor && successor.nodeId !== nodeId) {
     const text = `a task that uses volume ${volume} is starting on ${nodeNameById(view, successor.nodeId)}, which becomes its home`;
     throw new SwarmError("FailedPrecondition", `${text}: restore it there, or scale its service to 0 first`);
   }
   const home = view.table("node").get(row?.home ?? "");
+  // No other node loses data: the volume has no home, this node is its home, or the home's copy is lost already.
   if (!row?.home || row.home === nodeId || isCopyLost(row)) return row;
   if (home === undefined || home.status?.state === NodeState.DOWN) {
     if (isHomeOff) return row;

@@ -26,6 +26,7 @@ export async function reconnectPlainContainers(
 ): Promise<void> {
   const ofSwarm = (await manager.get<readonly Network[]>("/networks")).filter(({ Scope }) => Scope === "swarm");
   const ofEngine = (await engine.get<readonly Network[]>("/networks")).filter(({ Scope }) => Scope !== "swarm");
+  // If the engine has a local network of the same name, a container in it is not in the overlay network.
   const networks = ofSwarm.filter(({ Name }) => !ofEngine.some((other) => other.Name === Name));
   for (const listed of await engine.get<readonly Container[]>("/containers/json", { query: { all: true } })) {
     const { Id: Container, Labels, Names, NetworkSettings } = listed;

@@ -87,7 +87,7 @@ const serviceFields: Decisions<ServiceSpec> = {
   sites: harmless,
 };
 
-/** A host's program cannot start on a published port, and its clients then reach the task. */
+/** A published port can take the place of a program on the host, such as sshd, whose clients then reach the task. */
 const portFields: Decisions<PortConfig> = {
   name: harmless,
   protocol: harmless,
@@ -238,7 +238,10 @@ const containerFields: Decisions<ContainerSpec> = {
   configs: harmless,
 };
 
-/** A label that an earlier release stored has no effect. Only the field replaces Docker's socket. */
+/**
+ * Whether this mount of Docker's socket gets Skep's limited socket instead, and so does not reach the host. Only the
+ * validated field `socket` does that, and not a label that an earlier release stored.
+ */
 function isReplaced(spec: ServiceSpec, mount: Mount): boolean {
   return spec.task?.socket !== undefined && isReplacedBySocket(spec, mount);
 }
@@ -290,6 +293,7 @@ const mountFields: Decisions<Mount> = {
 
 export function sourceNeeds({ type, source, readOnly, bind, files }: Mount): readonly Need[] {
   if (type === MountType.TMPFS) return [];
+  // The pattern matches an image ID, or a template that could expand to one.
   if (type === MountType.IMAGE) return imageNeeds(source, /^(?:sha\d+:)?[0-9a-f]+$|\{\{/);
   if (type === MountType.VOLUME || type === MountType.CLUSTER)
     return needIf(!hasPlainTemplates(source), `the template in the volume name ${source}`, "volume-options");

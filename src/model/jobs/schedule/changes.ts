@@ -21,7 +21,7 @@ export function withSchedule(service: Service, tasks: Iterable<Task>, inputs: Ru
   return handledUntil({ ...closed, schedule: { ...closed.schedule, pattern: pattern.text, timeZone } }, inputs);
 }
 
-/** Pauses a schedule. The present run continues. The due times of a pause are not missed, and are not made up for. */
+/** Pauses a schedule. The present run continues. Due times during a pause neither count as missed nor run later. */
 export function pauseSchedule(job: ScheduledJob, inputs: RunInputs): ScheduledJob {
   if (job.schedule.isPaused) return job;
   const message = "the schedule was paused";

@@ -1,5 +1,5 @@
-// Applies the transitions of transitions.ts to a volume's row. No file outside this directory writes its home or copies.
-// Pure.
+// Updates a volume's row, which names its *home* (the node with its current data) and its copies on other nodes. The
+// rules are in transitions.ts. No file outside this directory writes the home or the copies. Pure.
 //
 // Each function reads the list, changes it, and stores it. It also updates the fields that depend on the copies but give
 // none of them a state: the home's hostname and mark, the warning, the dates of stale copies, and pending renames.
@@ -30,6 +30,7 @@ function homeChanged(row: Volume, nodes: KnownNodes, change: HomeChange): Volume
     ...(to !== row.home && { move: undefined, successor: "", copy: undefined }),
   };
   switch (change.by) {
+    // The data is new or was found there, a task has started there without it, or the host has a new node ID.
     case "choice":
     case "failover":
     case "rejoin":
@@ -40,13 +41,17 @@ function homeChanged(row: Volume, nodes: KnownNodes, change: HomeChange): Volume
       return { ...next, oldCopies: oldCopies.filter(({ nodeId, isSetAside }) => isSetAside || nodeId !== to) };
     }
     case "conversion": {
+      // A volume has taken the directory's place. The former home is listed first, so that a dismissal can undo this.
       const rankOf = ({ nodeId }: CopyRecord): number => (nodeId === row.home ? 0 : 1);
       return { ...next, copies: next.copies.toSorted((a, b) => rankOf(a) - rankOf(b)) };
     }
     case "takeover":
+      // The new home may lack the writes after `since`. Each node that joins later is a *suspect*: it may be the
+      // former host with those writes, and so is examined.
       return withFutureSuspects(next, nodes, millis(change.since));
     case "restore":
     case "forget": {
+      // The data is restored or emptied. The warning stays only while some copy has writes that the home lacks.
       const warning = hasAnyLostWrites(after) ? row.warning : undefined;
       const settled = { ...withSearchAdvanced(next, nodes), warning, isUnverified: false, successor: "" };
       const isSearched = transitions.mayLoseWrites(before, context, to);
@@ -71,6 +76,7 @@ function copyExamined(row: Volume, nodes: KnownNodes, result: Examination): Volu
   const listed = withCopyList(row, withRemovedBounded(after, nodes));
   if (result.of === "nodes") return listed;
   const next = withSearchAdvanced(listed, nodes);
+  // `staleWrites` has the time of each other copy's last write, which matters only while the home is out of reach.
   if (result.of === "home" && result.isInReach) return { ...next, staleWrites: [] };
   if (result.of !== "lastWrite") return next;
   const { nodeId, at } = result;
@@ -94,6 +100,7 @@ function copyRemoved(row: Volume, nodes: KnownNodes, { nodeId, name, mayHaveSetA
     ...withCopyList(row, transitions.copyRemoved(copyListOf(row), contextOf(row, nodes), removal)),
     oldCopies: withRenameDone(row.oldCopies, nodeId, suffix),
   };
+  // If the home's own copy was removed, the fields that describe it are cleared.
   if (next.home === row.home) return next;
   return { ...next, hostname: "", successor: "", copy: undefined, failure: undefined, isUnverified: false };
 }

@@ -13,7 +13,7 @@ export async function reconnect(
 ): Promise<void> {
   if (isRunning) return;
   for (const { networkId, ip, bridge, config } of endpoints) {
-    // A container that never ran names its network only by name.
+    // A container that never ran has no bridge ID that could be outdated. A network that this node lacks has no bridge.
     if (bridge === "" || !networks.rows.has(networkId)) continue;
     const [place] = (await networks.joining([{ networkId, ip }], signal)).places;
     if (place && place.bridge !== bridge)

@@ -14,12 +14,15 @@ import type { KnownNetwork } from "../rows.ts";
 export const sourceSetNames = ["strict", "fixed", "neighbours"] as const;
 type SetName = (typeof sourceSetNames)[number];
 
-/** An element is written as nft takes it. An empty set is absent. */
+/** An element is written as nft takes it, such as `10.0.1.7 : 10.0.1.2` in `fixed`. An empty set is absent. */
 export type SourceSets = { readonly [Name in SetName]?: ReadonlySet<string> };
 
 export const fixedSetTypes = ["map fixed { type ipv4_addr : ipv4_addr; }", "set neighbours { type ipv4_addr; }"];
 
-/** A connection from outside has a mark, even if its client has the address of a task. */
+/**
+ * Gives a task's balanced connection to a local endpoint the fixed address of the task's service as its source. A
+ * connection from outside has a mark, so it is left alone even if its client has the address of a task.
+ */
 export const fixedSourceRule = "ct status dnat ct mark 0 ip daddr @neighbours snat to ip saddr map @fixed";
 
 export function sourceSets(elementsOf: (name: SetName) => Iterable<string>): SourceSets {

@@ -11,6 +11,7 @@ export async function watchFirewall(onAltered: () => void, signal: AbortSignal):
   child.on("error", () => undefined);
   if (child.pid === undefined || !child.stdout) return;
   const forget = onAbort(signal, () => killGroup(child));
+  // Matches a rule of Skep's tables or chains, or of the built-in chains that jump there: `delete rule ip skep …`.
   for await (const line of createInterface({ input: child.stdout }))
     if (/^delete rule (\w+ skep\w*|ip filter (SKEP-\w+|INPUT|FORWARD|OUTPUT)) /.test(line)) onAltered();
   forget();

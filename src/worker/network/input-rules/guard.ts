@@ -1,5 +1,5 @@
-// Makes the published ports of this node follow an active ufw or firewalld, by keeping the copy of its rules (copy.ts)
-// current.
+// Makes the published ports of this node follow an active ufw or firewalld. NAT bypasses their rules, so Skep keeps a
+// *copy* of them in its own nftables table (copy.ts).
 //
 // - A port is in the copy before it opens, also after a boot: whoever opens one waits for `current`.
 // - The copy stays while the daemon is stopped, and while the rules cannot be read.

@@ -1,4 +1,4 @@
-// Adds the tunnel to the tables that the kernel should have.
+// Adds the WireGuard tunnel, which encrypts overlay traffic between hosts, to the state that the kernel should have.
 
 import { without } from "../collections.ts";
 import type { NetworkTable, Tables } from "../kernel.ts";
@@ -6,9 +6,9 @@ import { type Tunnel, vxlanBytes } from "./tables.ts";
 
 /** How this node's frames reach the other hosts. */
 export interface PathPlan {
-  /** The tunnel without the networks' part. Undefined: no peer needs it, or this node cannot encrypt. */
+  /** The tunnel's device and peers. Undefined: no peer needs it, or this node cannot encrypt. */
   readonly tunnel: Omit<Tunnel, "udpPort" | "vnis" | "isIntact"> | undefined;
-  /** The destination of each host's frames. A host that is missing gets none. Undefined: each host is its own. */
+  /** The address to which each host's frames go. A missing host gets no frames. Undefined: each host's own address. */
   readonly destinations: ReadonlyMap<string, string> | undefined;
   /** The hosts that need the tunnel and cannot have it. None of their frames are accepted. */
   readonly blocked: ReadonlySet<string>;

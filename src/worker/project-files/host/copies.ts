@@ -133,6 +133,8 @@ export class HostSentCopies implements SentCopies {
         await unpack(image.archive, copy);
         return { suffix: suffixOf(owner), written: copy.names };
       }
+      // With an owner, the files are unpacked for a container to mount. The copies of other versions (`others`) can
+      // supply the unchanged ones.
       const [suffix, build] = owner ? [suffixOf(owner), assemble] : [packedSuffix, keepPacks];
       const others = (await this.#names()).flatMap((name) =>
         name.endsWith(suffix) ? join(this.#directory, name) : [],

@@ -1,4 +1,5 @@
-// Reads a copy of project files for a sync, from its index if it has one. No task can change a copy.
+// Lists this node's downloaded copy of a project's uploaded files, so that they can be synced into a bind mount. It
+// trusts the copy's index if there is one, because no task can change a copy.
 
 import { dirname, join } from "node:path";
 import { type IndexEntry, sentRootName } from "../../../model/index.ts";
@@ -10,12 +11,15 @@ import { onThread } from "./thread.ts";
 
 export interface Source {
   readonly entries: Entries;
+  /** Where a file's content is: a path, or the path, offset and size of its part in a pack of many files. */
   readonly originOf: (name: string) => Origin;
 }
 
 export async function readSource(path: string): Promise<Source> {
+  // Each name begins with `sentRootName`, which stands for `path`.
   const ownFileOf = (name: string): Origin => [path + name.slice(sentRootName.length)];
   const copy = await readCopy(dirname(path));
+  // This copy has no index, so its files are read and hashed.
   if (copy === undefined) return { entries: await onThread("readTree", path, sentRootName), originOf: ownFileOf };
   const index = await indexIn(copy.directory, copy);
   const packs = copy.packs.map((digest) => join(copy.directory, digest));

@@ -50,6 +50,7 @@ export async function findProgram(directories: readonly string[], signal: AbortS
   const build = parseBuild(output);
   if (build === undefined) throw new Error(`${path} failed to run: ${output.trim() || "it gave no reason"}`);
   const { version } = build;
+  // 204 stands for 2.4.
   if (version < 204) {
     throw new Error(`haproxy ${Math.floor(version / 100)}.${version % 100} is too old: install version 2.4 or newer`);
   }

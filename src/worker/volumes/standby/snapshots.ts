@@ -1,4 +1,5 @@
-// The interface through which a worker reaches the snapshots that its pools send or receive.
+// The interface to the snapshots of a worker's Btrfs *pools*, which hold volumes (*members*). The node with the live
+// data, the *home*, sends them to a *standby* node that can take over.
 // docs/internals/standby.md has the design.
 
 import { childController, SwarmError } from "../../../base/index.ts";
@@ -8,7 +9,7 @@ import type { Step } from "../transfer/files.ts";
 import type { Contents, KeptSnapshot } from "./retention.ts";
 
 export interface StandbyPools {
-  /** Those with an index. */
+  /** The pools that send or receive snapshots, and so have an index. */
   readonly all: readonly PoolSnapshots[];
   find(id: string): PoolSnapshots | undefined;
   /** Undefined: this node has no such pool. */
@@ -21,7 +22,7 @@ export interface StandbyPools {
 
 export interface SnapshotIndex {
   readonly id: string;
-  /** The highest that this node has seen. */
+  /** The highest epoch that this node has seen. Each change of the home raises it. */
   readonly epoch: number;
   readonly isReceiving: boolean;
   /** All are complete and flushed. The oldest comes first. */
@@ -34,7 +35,10 @@ export function snapshotName({ epoch, sequence }: Pick<StandbySnapshot, "epoch" 
   return `${epoch}-${sequence}`;
 }
 
-/** A former home may be the standby of its successor, whose streams must reach no new data. So that gets another pool. */
+/**
+ * The pool for new volumes. It is `NAME@home` if the pool NAME receives snapshots as a standby, as on a former home,
+ * because those must not reach the new data.
+ */
 export function nameForMembers(pools: StandbyPools, name: string): string {
   const isReceiving = pools.all.some(({ pool, index }) => pool === name && index?.isReceiving);
   return isReceiving ? nameForMembers(pools, `${name}@home`) : name;

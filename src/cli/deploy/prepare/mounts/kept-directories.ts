@@ -85,6 +85,7 @@ function mountedDirectories(stack: Stack, file: Stack, members: readonly Service
     const present = members.flatMap(({ Spec }) => (Spec.Name === service.name ? mountsOf(Spec) : []));
     return mountsOf(service.spec).flatMap(({ Source: To = "", Target }) => {
       const From = present.find((each) => each.Type === "bind" && each.Target === Target)?.Source;
+      // The deployed service mounts the same relative path, such as `/data`, from another project directory.
       const isOtherCheckout = From !== undefined && From !== To && From.endsWith(file.directories.get(To) ?? "");
       return isOtherCheckout && isOfProject(To, file) && pathRoleOf(To, layout).showsWrites ? { From, To } : [];
     });

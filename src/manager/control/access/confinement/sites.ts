@@ -17,6 +17,8 @@ export function sharedSiteNeeds(view: View, spec: ServiceSpec): readonly Need[] 
   const others = all.filter((each) => each.stack !== stack && each.service.name !== spec.annotations?.name);
   return asked.flatMap((claim) => {
     if (own.some((each) => routeKey(each) === routeKey(claim))) return [];
+    // If the stack already serves this name, only another stack's route on the same name conflicts. For a new name, an
+    // overlapping wildcard does too. No grant allows that, hence the `undefined` below.
     const hasName = own.some(({ name }) => name === claim.name);
     const conflict = others.find(({ name }) => (hasName ? name === claim.name : namesOverlap(name, claim.name)));
     const what = `the route ${routeKey(claim)}, which overlaps the site ${conflict?.name} ${ownerText(conflict?.stack)},`;
@@ -27,6 +29,7 @@ export function sharedSiteNeeds(view: View, spec: ServiceSpec): readonly Need[] 
 /** The challenge of a wildcard certificate is a record at the site's parent. An admin has allowed that for a listed domain. */
 export function recordNeeds(view: View, spec: ServiceSpec, stored: ServiceSpec | undefined): readonly Need[] {
   const listed = view.cluster?.spec?.acme?.dns?.domains ?? [];
+  // `ordered` is the name in the site's certificate: `*.example.com` if a wildcard serves `shop.example.com`.
   const had = new Set(stored && orderedNamesOf(view, stored).map(({ ordered }) => ordered));
   return orderedNamesOf(view, spec).flatMap(({ name, ordered }) =>
     needIf(

@@ -67,7 +67,7 @@ export function runProgress(context: ServiceContext, all: Iterable<Task>): RunPr
     return !awaitsPlace(task) || mayFindCapacity;
   };
   if (live.some(isWorking)) return working;
-  // Only its node can tell whether a stopped attempt had started.
+  // A task that may not be retried is being stopped. Only its node can tell whether it had started, so the run waits.
   if (open.some((task) => isStopping(context, task) && isLastAttempt(context, task))) return working;
   const { mode } = context.spec;
   if (mode?.$case !== "replicatedJob") return globalProgress(context, tasks, open);

@@ -1,4 +1,5 @@
-// Watches the space of one pool, and carries out what space.ts decides.
+// Watches the free space of one *pool*, a Btrfs image file with volumes and their snapshots (restore points). It grows
+// the file or deletes snapshots, as space.ts decides.
 //
 // Restore points give way in the background, because that takes seconds, and the pool may have to grow meanwhile. If it
 // cannot, a fast writer is paused until the points have freed their blocks.
@@ -159,6 +160,7 @@ export class SpaceWatch {
       faults.set("space", `the pool ${name} is running out of space, and cannot grow: ${why}`);
       if (isUrgent(now) && points.hasPoints) this.#giveWay({ pausesWriters: true });
     }
+    // `fine`: the pool has grown enough, so the next look follows at once.
     return step === "fine" ? 0 : failure ? retryMs : nextLookMs(now);
   }
 
