@@ -69,11 +69,11 @@ export interface Noun {
   readonly details?: string;
   readonly verbs: readonly Verb[];
   /**
-   * They come before the subcommand, which gets them with its own flags. `--version` stands for the subcommand
+   * Flags that come before the subcommand, which gets them with its own. `--version` stands for the subcommand
    * `version`.
    */
   readonly flags?: FlagTable;
-  /** Replaces 125. */
+  /** The exit code for an invalid flag. Absent: 125, as in Docker. */
   readonly flagErrorCode?: number;
   /** What to use in place of an unsupported `VERB`, `--FLAG` or `VERB --FLAG`. */
   readonly alternatives?: ReadonlyMap<string, string>;

@@ -47,6 +47,7 @@ export function goType(wanted: string): string {
 }
 
 export const builtins: FunctionTable = {
+  // `and` and `or` are never called. The evaluator returns the argument at which `shortCircuit` stops it.
   and: { params: ["any"], variadic: "any", shortCircuit: false, call: () => undefined },
   or: { params: ["any"], variadic: "any", shortCircuit: true, call: () => undefined },
   not: fn(["any"], (value: unknown) => !isTrue(value)),

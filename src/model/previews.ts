@@ -5,7 +5,7 @@ export const previewValidMaxMs = 30 * 24 * 3_600_000;
 /** @limit Stacks: previews of a swarm */
 export const previewsMax = 200;
 
-/** `shop-pr-*` */
+/** Whether the text is a pattern such as `shop-pr-*`, which covers previews: temporary stacks like `shop-pr-12`. */
 export function isStackPattern(text: string): boolean {
   return text.endsWith("-*");
 }

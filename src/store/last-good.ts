@@ -18,6 +18,7 @@ export function lastGoodRevisionOf(view: View, service: Service): number | undef
   const { state = UpdateState.COMPLETED } = service.updateStatus ?? {};
   const isSettled = state === UpdateState.COMPLETED || state === UpdateState.ROLLBACK_COMPLETED;
   if (isJob(spec) || !isSettled) return undefined;
+  // The current revision is good if a task has worked whose spec differs in nothing that would replace the tasks.
   for (const task of view.table("task").by("service", service.id))
     if (hasServed(task) && !replacesAllTasks(taskSpecOf(view, task), spec)) return service.revision;
   return undefined;
@@ -27,6 +28,7 @@ export function lastGoodRevisionOf(view: View, service: Service): number | undef
 function hasServed(task: Task): boolean {
   if (task.neverStarted) return false;
   if (isReady(task)) return true;
+  // A task that is not ready proves nothing if its slot had failed with this spec before, or if it had no container.
   if (task.earlierFailures || !task.status?.container?.containerId) return false;
   const ranLong = statusAtMs(task) - createdAtMs(task) > longRunMs;
   return stateOf(task) === TaskState.SHUTDOWN || endedInOutage(task) || ranLong;

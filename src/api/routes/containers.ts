@@ -37,7 +37,7 @@ async function list(call: Call): Promise<HandlerResult> {
   const { "is-task": words = [], ...others } = filters;
   const [word, ...more] = words;
   const byEngine = { passToEngine: true, query: queryWith(call, filters) } as const;
-  // The engine refuses values that are not a single clear word.
+  // `is-task` with several values is passed on, so that the engine refuses it, as it does an unknown value.
   if (more.length > 0) return byEngine;
   if (word === "false" || word === "0")
     return listWhere(call, others, ({ Labels }) => !Object.hasOwn(Labels ?? {}, taskLabel));

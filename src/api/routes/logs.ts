@@ -52,6 +52,7 @@ function serviceLogs(call: LeaderCall): ApiResponse {
   const removed = read.retained || read.filter?.failed ? removals(call) : undefined;
   const isPresent = [...view.table("service").by("name", nameKey(call.id))].some(({ name }) => name === call.id);
   const gone = isPresent ? undefined : removed?.services.findLast(({ id, name }) => [id, name].includes(call.id));
+  // The removed service's stack is only a guess, so a deployer of some stacks gets none of its lines.
   if (gone?.isWithheld) throw permissionDenied(withheldText(gone), "outside-stacks");
   if (removed && gone) return logs(call, pastSelector(call, gone, removed, read), { ...read, follow: false });
   const service = findService(view, call.id);

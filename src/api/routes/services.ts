@@ -205,6 +205,7 @@ async function update(call: LeaderCall): Promise<ApiResponse> {
     bindsAuthToRegistry: isDeployer(rights),
     ...deployOf(call, spec),
     isStopped: asksForStop(call, spec),
+    // A request with a stack's lock is part of a deploy. Its replica count is the file's, unless a user has scaled it.
     hasFileReplicas: call.query.get("lock") !== "" && !call.query.flag("manualScale"),
   };
   // The user's deploy has just failed before it changed this service, so there is nothing to roll back.

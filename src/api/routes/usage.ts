@@ -36,6 +36,7 @@ function current(call: LeaderCall) {
 
 function historyRoute(table: keyof typeof finders): Route {
   return atLeader("GET", `/skep/v1/${table}s/{id}/usage`, ["read", table, "view"], async (call) => {
+    // Without `since`, and always for a task, the response has the recent samples instead of the stored history.
     if (table === "task" || call.query.get("since") === "")
       return json(leaderPart(call, "usage").history(table, finders[table](call.control.view, call.id).id));
     const range = pastRangeOf(call.query);
@@ -57,8 +58,10 @@ async function list(call: LeaderCall): Promise<PastObjects> {
   const names = Filters.parse(query.get("filters"), ["name"]).get("name");
   const { sinceMs, untilMs } = periodOf(query);
   const past = leaderPart(call, "pastUsage");
+  // The history begins shortly after the swarm was created. The time before that is no gap.
   const foundedMs = millis(control.view.cluster?.meta?.createdAt) + foundingMs;
   const all = objectsOf(control.view, type, await past.keys(type));
+  // An exact name or ID also finds a removed object. Anything else, such as an ID prefix, must name an existing one.
   const named = names?.flatMap((name) => {
     const found = all.filter(({ ID, Name }) => name === ID || name === Name);
     if (found.length > 0) return found;

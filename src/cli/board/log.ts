@@ -31,6 +31,7 @@ export async function* followLog(
   const path = `/services/${segment(serviceId)}/logs`;
   const { headers, body } = await client.stream(path, { query, signal, isEndless: true });
   onOpen?.();
+  // The log of a service with a TTY is plain text, without frames that tell stdout from stderr.
   if (headers["skep-log-framed"] === "false") {
     for await (const lines of splitLines(body)) for (const line of lines) yield parseLogEntry(line, false);
     return;

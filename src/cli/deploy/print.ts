@@ -107,7 +107,10 @@ function socketWarnings({ Warnings }: Plan): readonly string[] {
   return Warnings.filter((text) => text.includes(adminSocketPhrase)).map((text) => `WARNING: ${text}`);
 }
 
-/** Hides the values of variables that only the other CLI read differently. They often are passwords with quotes. */
+/**
+ * Hides the values of the variables that change only because `docker stack deploy` read the file differently. They
+ * often are passwords with quotes.
+ */
 function withoutValues(plan: Plan, names: ReadonlySet<string> | undefined): Plan {
   const hidden = (lines: unknown, word: string): readonly string[] =>
     ((lines ?? []) as readonly string[]).map((line) => {

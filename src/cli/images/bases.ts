@@ -64,6 +64,8 @@ async function basesOf(build: StackBuild, { platform, all }: Builds, io: Io) {
   const text = others.length === 0 ? "" : await dockerfileOf(build, others, io);
   for (const name of imagesUsedBy(build, text, platform)) {
     const makers = settled.includes(name) ? [] : others.filter(({ images }) => images.includes(name));
+    // Of several builds with this image name, one that the deploy wants anyway wins. Any other build counts as a base
+    // only if it can be built here.
     const base = makers.find(({ isWanted }) => isWanted) ?? makers[0];
     if (base === undefined || !(base.isWanted || (await canBeBuilt(base, io)))) continue;
     bases.set(name, base);

@@ -28,6 +28,7 @@ const engineSocket = "/var/run/docker.sock";
 
 /** A login without a terminal may lack the sbin directories. Programs print untranslated texts. */
 const start = 'export LC_ALL=C PATH="$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/sbin"; exec "$@"';
+/** For a user other than root, runs `$0` under sudo. The caller passes the script `start` as `$0`. */
 const startAsRoot = `[ "$(id -u)" = 0 ] || {
   sudo -n true 2>/dev/null || { echo "needs root: log in as root, or allow sudo without a password" >&2; exit 126; }
   exec sudo -n sh -c "$0" sh "$@"

@@ -13,9 +13,8 @@ const urlsMax = 3;
 /** A shorter wait is not worth a line. */
 const tellAfterMs = 2_000;
 /**
- * A program that the deploy has removed may still hold the proxy's ports while it stops, and a node may still adapt to
- * its firewall.
- * The time that a command waits for a proxy that reports an error.
+ * The time that a command waits for a proxy that reports an error. A program that the deploy has removed may still hold
+ * the proxy's ports while it stops, and a node may still be adapting to its firewall.
  */
 const proxyFaultWaitMs = 30_000;
 

@@ -27,11 +27,14 @@ export function parseDotenv(text: string, file: string, outer: Variables, isRaw 
   const lines = text.split(/\r?\n/).entries();
   for (const [at, line] of lines) {
     if (/^\s*(#|$)/.test(line)) continue;
+    // Matches `NAME=value`, `NAME: value` and a bare `NAME`, each with an optional `export`.
     const [, key = "", rest] = /^(?:export\s+)?([\p{L}\p{N}_.[\]/-]+)\s*(?:[=:](.*))?$/su.exec(line.trimStart()) ?? [];
     const place = { file, line: at + 1, key };
     if (key === "" && hasInvalidBytes(line.replace(/[=:].*/s, ""))) refuse(place, `the name ${invalidBytesText}`);
     if (key === "") refuse(place, "must be NAME=value, with a name of letters, digits and _ . -");
+    // Counts the line against the limit on a project's size.
     outer.budget.spend(place, 0);
+    // A bare `NAME` takes its value from the environment, and is left out if that has none.
     const value = rest === undefined ? outer.lookup(key) : isRaw ? rest : parseValue(rest, lines, place, variables);
     if (value !== undefined) values.set(key, { text: value, place });
   }

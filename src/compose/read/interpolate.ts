@@ -30,8 +30,8 @@ export function interpolate(text: string, place: Place, variables: Variables, de
       expression = text.slice(start.lastIndex, end);
       start.lastIndex = end + 1;
     }
-    // The Docker CLI expands nothing within a default. So real files have password hashes as defaults, such as
-    // `$2y$05$abc`.
+    // Inside a default (`depth > 0`), an unset `$NAME` stays as text. The Docker CLI expands nothing there, so real
+    // files have password hashes as defaults, such as `$2y$05$abc`.
     const isText = depth > 0 && /^\w/.test(head) && variables.lookup(expression) === undefined;
     if (isText)
       variables.warnings.add(
@@ -48,6 +48,7 @@ export function interpolate(text: string, place: Place, variables: Variables, de
 }
 
 export function closingBrace(text: string, from: number, { quirks }: Variables): number | undefined {
+  // The quirk `plainDefault` imitates the Docker CLI, which does not nest variables, as in `${A:-${B}}`.
   const nests = !quirks?.has("plainDefault");
   for (let at = from, open = 1; at < text.length; at++) {
     if (text[at] === "{" && nests) open++;

@@ -31,6 +31,7 @@ function cronLabels(schedule: Tree) {
     "skep.cron": textAt(schedule, "cron"),
     "skep.cron.timezone": textAt(schedule, "timezone"),
     "skep.cron.overlap": textAt(schedule, "concurrency") === "queue" ? "queue" : undefined,
+    // How late a missed run may still start: within a minute for `skip`, and otherwise within a year.
     "skep.cron.deadline": textAt(schedule, "missed_fires") === "skip" ? "1m" : "8760h",
   };
 }

@@ -60,11 +60,12 @@ const portSet = setOf(
       .join(":"),
 );
 
-/** Counts before any range is written out. The same range on a second address counts once. */
+/** Refuses too many ports before any range is written out. The same range on a second address counts once. */
 export const ports = preprocessed(portSet, (tree) => {
   const counts = new Map<string, number>();
   for (const item of tree.kind === "scalar" ? [tree] : itemsOf(tree)) {
     const typed = scalarText(item) ?? textAt(item, "published") ?? "";
+    // Only ranges are counted, and not one that still has a variable or that `!reset` removes.
     if (!typed.includes("-") || typed.includes("$") || item.tag === "!reset") continue;
     const { first, length } = toPortRun(item);
     const key = [length, ...["published", "target", "protocol"].map((each) => textAt(first, each))].join();
@@ -75,6 +76,7 @@ export const ports = preprocessed(portSet, (tree) => {
   return refuse(tree.place, `${count} ports exceed the limit of ${portsMax} for a service. Use network_mode: host.`);
 });
 
+/** The number of ports in the `published` range; 0 without one. */
 const publishedPort = (long: Tree): number => portRange(textAt(long, "published") ?? "")?.length ?? 0;
 
 /** Ports with consecutive targets, by the long form of the first port. */
@@ -94,6 +96,7 @@ function shortPorts(tree: Tree): PortRun {
   if (targets === undefined || outer === undefined) {
     refuseValue(tree, `[[IP:]PUBLISHED:]TARGET[/PROTOCOL] with ports up to ${portMax}, such as "8080:80"`);
   }
+  // `8080-8081:80-81` pairs the ports one by one. With a single target, as in `8080-8089:80`, the range stays whole.
   const isPaired = published !== undefined && targets.length > 1;
   if (isPaired && outer.length !== targets.length) refuseValue(tree, "two ranges of the same length");
 

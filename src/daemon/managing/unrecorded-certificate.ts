@@ -25,6 +25,7 @@ export async function renewUnrecordedCertificate(
     const { fingerprint } = identity;
     const row = recorded();
     const differs = row !== undefined && row !== fingerprint;
+    // Only a mismatch in two checks in a row counts, since a normal renewal causes a brief one. It is acted on once.
     if (differs && mismatched === fingerprint && renewedFor !== fingerprint) {
       renewedFor = fingerprint;
       identity.renewSoon();

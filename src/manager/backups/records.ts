@@ -44,6 +44,8 @@ export function change(tx: Transaction, id: string, fields: (record: BackupRecor
 /** The record as the volume's row and labels call for it. Undefined: it has nothing to remember. */
 export function upToDate(view: View, plan: BackupPlan, nowMs: number): BackupRecord | undefined {
   const { id, record, row, labels, pattern, service, checkout } = plan;
+  // `stateId` is the backup of the swarm's own state, and a `checkout` is a project's files on a node. Any other record
+  // is dropped if its volume has no row, was never backed up, and has no open request.
   const isUnused = id !== stateId && !row && !checkout && record.generation === 0 && !hasOpenRequest(record);
   if (isUnused) return undefined;
   // The wait for the first due time begins with the schedule.
@@ -53,6 +55,7 @@ export function upToDate(view: View, plan: BackupPlan, nowMs: number): BackupRec
   const requested = record.requested + (isUrgent ? 1 : 0);
   // A shorter retention takes effect only after a delay, so that a deployer's stolen credential deletes no backups.
   const formerKeep = isOpenToDeployers(view, service) && formerKeepOf(record, labels, nowMs);
+  // `mayWrite` is false for a field until all managers can read it.
   const stack = service && mayWrite(view, "backup.stack") ? (stackOf(specOf(view, service)) ?? "") : record.stack;
   const isStopped = mayWrite(view, "backup.isStoppedByDeployer") ? isStoppedByDeployer(view, plan, nowMs) : undefined;
   const next = {
@@ -111,6 +114,7 @@ export function requestedPlans(view: View, volumes: readonly string[]): BackupPl
 export function recordSuccess(tx: Transaction, begun: BackupRecord, last: LastSnapshot, startMs: number): void {
   change(tx, begun.id, (record) => afterSnapshot(record, last));
   change(tx, begun.id, ({ check, revocationRequest = 0 }) => ({
+    // A revocation requests a backup of the swarm's state. Only a run that began after it meets that request.
     ...(revocationRequest <= begun.requested && { revocationRequest: undefined }),
     last,
     failure: undefined,

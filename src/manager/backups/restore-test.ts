@@ -42,6 +42,8 @@ export async function testRestore(
     log.info("restore test passed", { name: id });
     return { restoreTest: { passedAt: wallTime(clock.now()), failure: "", obstacle: "" } };
   }
+  // The error says nothing about the backup itself, as when a node is down. The last verdict stays, and `isStuck` marks
+  // an obstacle that will not pass by itself.
   if (!isFinding(error)) {
     log.info("restore test skipped", { name: id, reason });
     const skipped = { passedAt, failure: before?.failure ?? "", obstacle: reason };

@@ -15,7 +15,7 @@ const afterFailureMs = 3_600_000;
 
 export class RenewalWindows {
   readonly #modules: LoopModules;
-  /** A new leader asks for all names at once. */
+  /** When to ask next, by domain name. It is only in memory, so a new leader asks for all names at once. */
   readonly #askAtMs = new Map<string, number>();
 
   constructor(modules: LoopModules) {
@@ -47,11 +47,13 @@ export class RenewalWindows {
     const authority = await authorityOf(context);
     const window = await authority.renewalWindow(issued.chain);
     if (window === undefined) return askMaxMs;
+    // The window is in the CA's time, so the comparisons below use its clock.
     await time.set(authority);
     const renewAtMs = timeInWindowMs(issued, window, time.now(), random.next());
     if (renewAtMs !== millis(issued.renewAt)) await this.#move(name, issued, renewAtMs);
     const askedMs = Math.min(Math.max(window.retryAfterMs ?? askMaxMs, askMinMs), askMaxMs);
-    // A CA that calls each new certificate due must not cause a storm of orders.
+    // If the renewal comes before the next question, that question gets the longest delay. Otherwise a CA that calls
+    // each new certificate due would cause a storm of orders.
     return renewAtMs - time.now() < askedMs ? askMaxMs : askedMs;
   }
 
@@ -59,6 +61,7 @@ export class RenewalWindows {
     const { writer, log } = this.#modules;
     await writer.update((tx) => {
       const row = rowOf(tx, name);
+      // The certificate was replaced or rescheduled while the CA was asked.
       if (row.issued?.chain !== asked.chain || millis(row.issued.renewAt) !== millis(asked.renewAt)) return;
       tx.put("certificate", { ...row, issued: { ...row.issued, renewAt: wallTime(renewAtMs) } });
     });

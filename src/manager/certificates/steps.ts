@@ -49,12 +49,14 @@ export type Outcome =
 export async function placeOrder(row: SiteCertificate, context: StepContext, isDue: () => boolean): Promise<Outcome> {
   const { acme, time, settings } = context;
   const { directory } = settings;
+  // The directory is the CA's URL. This finds what is certain to fail, such as a private name at Let's Encrypt.
   const certain = directoryFault(row.id, directory);
   if (certain) return { kind: "failed", fault: certain };
   if (row.issued) await time.set(await authorityOf(context));
   if (!isDue()) return { kind: "waiting" };
   const fault = await preflightFault(row, context);
   if (fault) return { kind: "failed", fault };
+  // A renewal names the certificate that it replaces, if the same CA issued that one.
   const replaced = row.issued?.directory === directory ? row.issued.chain : undefined;
   const url = await (await authorityOf(context)).order(row.id, replaced);
   return { kind: "ordered", order: { url, key: acme.newKey().key, directory } };
@@ -62,6 +64,7 @@ export async function placeOrder(row: SiteCertificate, context: StepContext, isD
 
 async function preflightFault({ id, skipsCheck }: SiteCertificate, context: StepContext): Promise<Fault | undefined> {
   const { acme, view, records, signal } = context;
+  // The check of the DNS records reports a failure by throwing.
   if (usesDns(view, id)) return skipsCheck ? undefined : records.check(id, context).then(() => undefined);
   // A rollback can bring back a wildcard site whose domain is no longer listed.
   if (isWildcard(id)) {

@@ -45,6 +45,10 @@ export class Liveness {
   readonly diskSpaces = new Map<string, readonly DiskSpace[]>();
   /** The address from which the latest session of each node came. */
   readonly origins = new Map<string, string>();
+  /**
+   * A node is `expected` until it connects to this new leader, `present` while it has a session, `restarting` after its
+   * daemon announced a restart, `refused` if its session was refused, or `lost`.
+   */
   readonly #nodes = new Map<string, Presence>();
   readonly #diskFaults = new Map<string, string>();
   readonly #healths = new Map<string, EngineHealth | undefined>();

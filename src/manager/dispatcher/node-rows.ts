@@ -44,6 +44,7 @@ export class NodeRows {
     if (this.#deferred.has(nodeId)) return true;
     const condition = this.#condition(nodeId);
     if (node === undefined) return false;
+    // This leader knows nothing yet of the node's liveness, so only a stored note about a duplicate host can be stale.
     if (condition === undefined && !node.status?.duplicate) return false;
     return this.#status(view, node, condition, {}) !== node.status;
   }

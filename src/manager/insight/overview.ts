@@ -39,7 +39,7 @@ export class Overview {
   readonly #explainedAtMs = new Map<string, number>();
   readonly #listProblems: (nowMs: number) => readonly Problem[];
   #list: readonly Problem[] = [];
-  /** That of the worst problem of each object, by `objectKey`. */
+  /** The severity of each object's worst problem, by `objectKey`. */
   #severities: ReadonlyMap<string, ProblemSeverity> = new Map();
   #version = -1;
   #managers = "";
@@ -49,7 +49,7 @@ export class Overview {
     this.#listProblems = listProblems;
   }
 
-  /** Yields the changed rows, and at first all. The next call reports what changed between two rows. */
+  /** Yields the changed rows; the first call yields all. A change during the iteration is left to the next call. */
   *changes(nowMs: number): Generator<OverviewChange, void> {
     const { view, managerStatuses } = this.#control;
     const managers = managerStatuses.all();
@@ -152,7 +152,7 @@ export class Overview {
     const { view } = this.#control;
     const before = this.#volumes;
     const backups = backupsOnBoard(view);
-    // Data without a row is listed only for its problem.
+    // A volume that the table `volume` lacks is listed only while it has a problem, so it is always a warning.
     const stateFor = (each: VolumeRecord) => (view.table("volume").get(each.Name) ? stateOfHome(each) : "warning");
     this.#volumes = new Map(
       volumeRecords(view).map((each) => [

@@ -88,12 +88,14 @@ export class RoleManager extends LeaderLoop<RoleManagerModules> {
   async #applyStep(step: Exclude<RoleStep, { kind: "wait" | "rest" }>, signal: AbortSignal): Promise<void> {
     const { writer, log } = this.modules;
     switch (step.kind) {
+      // Records this leader's own Raft ID and address in its node's row.
       case "announce":
         return writer.update((tx) => this.#announce(tx));
       case "grant":
         return writer.update((tx) => promote(tx, step.nodeId));
       case "withdraw":
         return writer.update((tx) => demote(tx, step.nodeId));
+      // Records the Raft ID as removed, so that it can never be a member again.
       case "write off":
         return writer.update((tx) => retireRaftIds(tx, [step.raftId]));
       case "raise level":
@@ -168,7 +170,10 @@ function demote(tx: Transaction, nodeId: string): void {
   tx.put("node", { ...node, manager: undefined, role: NodeRole.WORKER });
 }
 
-/** Raises the swarm's level (MB4). Another manager may have joined since the step was decided. */
+/**
+ * Raises the swarm's *level*, the version of its stored format, to what all managers support (MB4). Another manager may
+ * have joined since the step was decided.
+ */
 export function raiseLevel(tx: Transaction, level = commonLevel(tx.table("node").by("manager", anyManager))): void {
   if (tx.cluster === undefined || level <= tx.cluster.level) return;
   const hadTombstones = mayWrite(tx, "tombstone");
@@ -176,6 +181,7 @@ export function raiseLevel(tx: Transaction, level = commonLevel(tx.table("node")
   // The store keeps the fields of a level only if the row already has that level.
   tx.put("cluster", { ...tx.cluster, level });
   tx.put("cluster", raised);
+  // The new level may be the first to store tombstones, the rows that remember removed services and nodes.
   if (!hadTombstones) beginNotingNodes(tx);
 }
 

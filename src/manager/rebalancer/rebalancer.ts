@@ -30,7 +30,10 @@ const stepsMax = 4;
 const paceMs = 1_000;
 /** A choice reads every task. The pause after it is this many times as long as the choice took. */
 const pauseFactors = { busy: 4, resting: 50 };
-/** After a failed step a service pauses for this many times its steady time. It avoids the target for an hour. */
+/**
+ * After a failed step, a service pauses for this many times its steady time, the time for which its tasks must be
+ * unchanged before a step. It avoids the target node for an hour.
+ */
 const failurePauses = 5;
 const failureMs = 3_600_000;
 /** Each service has a transaction of its own, because a service with many ports has a large row. */
@@ -85,6 +88,7 @@ export class Rebalancer extends LeaderLoop<LoopModules> {
       const isUnchanged = previous && stateOf(row) === stateOf(previous) && isWanted(row) === isWanted(previous);
       if (isUnchanged) return;
       const known = this.#services.get(row.serviceId);
+      // A task of the service has changed, and not because of a step, so the service must settle again (`#restMs`).
       if (known !== undefined && !this.#steps.has(row.serviceId) && isWanted(row)) known.changedAtMs = this.#nowMs;
     }
     this.#dueAtMs = 0;
@@ -115,6 +119,7 @@ export class Rebalancer extends LeaderLoop<LoopModules> {
 
   #concerns(service: Service): boolean {
     const { rebalance, notes } = service;
+    // A *wait* is a stored note that says why the service is not being rebalanced. It has to be kept current.
     const hasWait = notes.some(({ feature, kind }) => feature === "rebalance" && kind !== "action");
     return rebalance?.isRequested || rebalance?.move !== undefined || hasWait || this.#isAutomatic(service);
   }

@@ -28,8 +28,10 @@ export class SafeguardLoop extends LeaderLoop<SafeguardLoopModules> {
     const paths = await orAborted(this.#listPaths(store.cluster.exceptions.fallbackNodeIds), signal);
     const evidence: Evidence = {
       pathsOf: ({ id }) => paths.get(id),
+      // Whether the clients of the node's proxy have stayed within the default limits on connections.
       clientsHaveFitted: (node) => agentCan(node, "countsAllClients") && proxies.clientsHaveFitted(node.id),
     };
+    /** The cluster's row without the exceptions that can end. Undefined: none can. */
     const shrunk = (view: View) => {
       const { cluster } = view;
       const exceptions = cluster?.exceptions && remainingExceptions(view, cluster.exceptions, evidence);
@@ -50,7 +52,10 @@ export class SafeguardLoop extends LeaderLoop<SafeguardLoopModules> {
     return lookEveryMs;
   }
 
-  /** A node whose row shows plain text to a listed peer is not asked, because that can last for months. */
+  /**
+   * Asks the nodes that may still fall back to unencrypted traffic how they reach their peers. A node that already
+   * reports unencrypted traffic to another of them is not asked, because that can last for months.
+   */
   async #listPaths(nodeIds: readonly string[]): Promise<ReadonlyMap<string, readonly NodePath[]>> {
     const { store, calls } = this.modules;
     const nodes = nodeIds.flatMap((id) => store.table("node").get(id) ?? []);

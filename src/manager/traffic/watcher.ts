@@ -43,6 +43,7 @@ interface Watch {
   count?: Count;
 }
 
+/** By task ID: its count, or the reason why its node has none. */
 type Counts = ReadonlyMap<string, TaskTraffic | string>;
 
 export class TrafficWatcher extends LeaderLoop<TrafficWatcherModules> {
@@ -96,7 +97,7 @@ export class TrafficWatcher extends LeaderLoop<TrafficWatcherModules> {
     const youngest = youngestCanary(tasks);
     if (youngest === undefined) return;
     const before = watch.count?.epoch === youngest.id ? watch.count : undefined;
-    // Traffic that a canary has got stays true, so the nodes are not asked again.
+    // `served` means that a canary has received real traffic. That stays true, so the nodes are not asked again.
     const count =
       before?.assessment.kind === "served"
         ? before
@@ -165,6 +166,7 @@ export class TrafficWatcher extends LeaderLoop<TrafficWatcherModules> {
     for (const [id, { isCanary, requests }] of before?.tallies ?? [])
       if (!isCanary && !tallies.has(id)) endedRequests = Math.max(endedRequests, requests);
     const service = store.table("service").get(youngest.serviceId);
+    // Canaries are *starved* if the old tasks got traffic that they missed. The service's stored note remembers that.
     const wasStarved = service !== undefined && trafficNoteOf(service)?.reason === "no-traffic";
     const assessment = evaluateTraffic({ running: [...tallies.values()], endedRequests, wasStarved });
     const isSame = before !== undefined && blocksPromotion(before.assessment) === blocksPromotion(assessment);

@@ -31,7 +31,7 @@ export function mean(values: readonly number[]): number {
   return sum(values) / values.length;
 }
 
-/** The history has a period this long after its end. */
+/** A period is in the history at the latest this long after it has ended. */
 export const settledMs = 25_000;
 
 /** The last `count` whole periods, from this manager's own copy of the history. It omits one that is not written yet. */

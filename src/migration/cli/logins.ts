@@ -180,12 +180,14 @@ function findingsFor(
   missing: readonly Repository[],
 ): readonly MigrationIssue[] {
   const blocked = denied.filter(needsLogin);
+  // Images that no login would help with, such as those built on the nodes. They cause only a note.
   const local = [...missing, ...denied.filter((repository) => !needsLogin(repository))];
   const names = (repositories: readonly Repository[]) =>
     listSome(
       repositories.map(({ name }) => name),
       5,
     );
+  // A group is the services that migrate together. If only one needs the login, the finding names that group.
   const [group, ...others] = new Set(blocked.flatMap(({ groups }) => groups));
   const remedy = `run docker login ${domain}, or pass --no-login ${domain}`;
   return [

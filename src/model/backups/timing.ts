@@ -45,7 +45,10 @@ export function lateSinceMs(record: BackupRecord, pattern: CronPattern | undefin
   return nowMs >= sinceMs ? sinceMs : undefined;
 }
 
-/** Whether a run may stop the volume's tasks if a pause is too short: that has failed the last run, and it is late. */
+/**
+ * Whether a run may stop the volume's tasks instead of pausing them: the last run failed because a pause was too short
+ * for its copy, and the backup is late.
+ */
 export function mayStopForBackup(record: BackupRecord, pattern: CronPattern | undefined, nowMs: number): boolean {
   return record.failure?.isTooBusy === true && lateSinceMs(record, pattern, nowMs) !== undefined;
 }
@@ -61,7 +64,10 @@ export function isRestoreTestDue(test: RestoreTest | undefined, nowMs: number): 
   );
 }
 
-/** A download that has hit a cap blocks backups and restores for the rest of the day, and would hit it again. */
+/**
+ * Whether checks download no data, because one has hit the storage provider's download cap. That blocks backups and
+ * restores for the rest of the day, and the next download would hit it again.
+ */
 export function downloadsArePaused(check: RepositoryCheck | undefined, nowMs: number): boolean {
   return check?.cappedAt !== undefined && nowMs - pastMs(check.cappedAt, nowMs) < restoreTestEveryMs;
 }

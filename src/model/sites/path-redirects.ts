@@ -10,6 +10,7 @@ const lineLengthMax = 500;
 
 /** With two slashes or a backslash at the start, a target would lead to another host. */
 const path = String.raw`/(?!/)[\w.~%:@+/-]*`;
+/** A path, then a path or an HTTPS URL with an optional query: `/old /new`, or `/docs https://example.com/docs?a=1`. */
 const linePattern = new RegExp(
   String.raw`^(${path})[ \t]+((?:https://[A-Za-z0-9.-]+(?::\d+)?(?:${path})?|${path})(?:\?[\w.~%:@+/=&,-]+)?)$`,
 );
@@ -46,6 +47,7 @@ export function pathRedirectFault(redirects: readonly PathRedirect[], routes: re
     const to = isOwn ? redirects.find(({ from }) => from === url.pathname)?.to : undefined;
     return to === undefined ? undefined : new URL(to, url);
   };
+  // A chain with more steps than there are redirects is a loop. A wildcard route is tried with a sample name.
   for (const name of new Set(routes.map((route) => route.name.replace("*", "any"))))
     for (const { from } of redirects) {
       let url: URL | undefined = new URL(`https://${name}${from}`);

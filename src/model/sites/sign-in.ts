@@ -20,6 +20,7 @@ export function parseSignIn(text: string): SignInAddress | undefined {
     /^(?:https?:\/\/)?([^/?]*)([^?]*)(\?[\w.~%&=,:/@+-]+)?$/i.exec(text) ?? [];
   const name = siteName(host);
   const path = written || "/";
+  // The path must consist of plain segments, such as `/api/authz`, and none may be `.` or `..`.
   if (name === undefined || isWildcard(name) || !/^(?:\/(?!\.\.?(?:\/|$))[\w.~-]+)*\/?$/.test(path)) return undefined;
   return { name, path, text: name + path + query };
 }

@@ -86,6 +86,7 @@ function evidenceOf(closed: ClosedPorts, provenPorts: readonly number[]): Starti
   if (closed.isTlsOnly) return "tls-only";
   if (isOnLoopback(closed)) return "loopback";
   const isProven = (socket: string): boolean => provenPorts.some((port) => socket === `${port}/tcp`);
+  // The last good revision did open these ports, so the task is probably only slow.
   if (parseSockets(closed.ports).named.every(isProven)) return undefined;
   // The update has changed the routed port. That is a mistake if the task still listens on the old one. Any other open
   // port may be a side port, such as SSH, so it counts only if the task is not connected to a server either.

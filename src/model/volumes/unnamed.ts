@@ -18,7 +18,10 @@ export function hasOneTask(spec: ServiceSpec): boolean {
   return isReplicated && hasOneSlot(spec) && autoscalingOf(spec) === undefined && canaryCount.of(spec) === undefined;
 }
 
-/** Whether the node names the volumes before a task has written them. Outside a stack, `prefer` asks for new ones. */
+/**
+ * Whether the node names the volumes before a task has written them. It does not for a service outside a stack with
+ * `skep.data=prefer`, whose tasks get new volumes.
+ */
 export function keepsUnnamed(spec: ServiceSpec): boolean {
   return hasOneTask(spec) && (stackOf(spec) !== undefined || !acceptsEmptyVolumes(spec.annotations?.labels));
 }

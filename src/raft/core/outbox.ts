@@ -38,7 +38,10 @@ export class Outbox {
     return this.#immediate.splice(0);
   }
 
-  /** The waiting messages, if the write under way contains the current term and vote. */
+  /**
+   * The waiting messages, to be sent after the disk write that is starting. Empty if it lacks the current term and
+   * vote.
+   */
   takeAfterPersist(): readonly Message[] {
     return this.#state.isTaken ? this.#afterPersist.splice(0) : [];
   }

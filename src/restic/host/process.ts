@@ -222,6 +222,7 @@ class Run {
     const repository = this.#repository;
     if (outcome === "failing") this.#stop(failureOf(repository, undefined, this.#lines));
     if (outcome === "silent") this.#stop(new ResticFailure("unreachable", repository, "it is not responding"));
+    // The *peer* is what feeds restic or reads its output. restic itself was only waiting.
     if (outcome === "peer")
       this.#stop(new SwarmError("DeadlineExceeded", "the dump timed out: no data was transferred for 30 minutes"));
     if (outcome === "long") this.#stop(new SwarmError("DeadlineExceeded", "restic timed out after 24 hours"));
@@ -239,6 +240,7 @@ async function workOf(pid: number | undefined): Promise<Work | undefined> {
   const read = (name: string): Promise<string> => readFile(`/proc/${pid}/${name}`, "latin1").catch(() => "");
   const [io, stat] = await Promise.all([read("io"), read("stat")]);
   const [, readBytes, writtenBytes] = /rchar: (\d+)\s+wchar: (\d+)/.exec(io) ?? [];
+  // utime and stime, the fields 14 and 15. They are counted from the end of the name, which may contain spaces.
   const [user, system] = stat.slice(stat.lastIndexOf(")")).split(" ").slice(12);
   if (readBytes === undefined || system === undefined) return undefined;
   return { bytes: Number(readBytes) + Number(writtenBytes), processorMs: (Number(user) + Number(system)) * 10 };

@@ -32,6 +32,7 @@ export interface LocatorModules extends SurveyModules {
 
 export class Locator {
   readonly #modules: LocatorModules;
+  /** Asks all nodes whether they have a copy of some data, and caches their answers. */
   readonly #survey: Survey;
   /** Tasks with local mounts that have started. */
   readonly #started = new Set<string>();
@@ -99,6 +100,7 @@ export class Locator {
     // A result that is not final becomes the task's wait reason. That costs a write, and most answers take only a few
     // milliseconds, so it is withheld at first.
     if (next !== undefined || (!location.isFinal && query.answers.waitedMs < reasonAfterMs)) return undefined;
+    // If no node has a copy yet, a node that was just sent a task with this volume counts as having one.
     const expected = isBindDirectory(data.id) ? undefined : query.answers.expectedOn;
     return location.copyNodeIds.length === 0 && expected !== undefined
       ? { ...location, copyNodeIds: [expected] }
@@ -180,6 +182,8 @@ export class Locator {
     const { data, spec } = dataUserOf(store, task);
     for (const { id, isOnlyCopy } of data) {
       const isNew =
+        // `isOnlyCopy`: only this replica writes the data, or the service keeps its replicas together. Such data gets a
+        // home, but a bind mount only if a label asks for one.
         isOnlyCopy && (!isBindDirectory(id) || asksForOneHome(spec)) && store.table("volume").get(id) === undefined;
       if (isNew && isRunning(task)) this.#reopen(id, taskId);
     }

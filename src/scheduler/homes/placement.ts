@@ -100,6 +100,7 @@ export function decideDataPlacement(user: DataUser, context: PlacementContext): 
   };
 }
 
+/** Whether the task failed without an exit code, so its program never ran. */
 function hasFailedToStart(task: Task | undefined): boolean {
   return task !== undefined && hasFailed(task) && !task.status?.container?.exitCode;
 }

@@ -146,6 +146,8 @@ interface Start {
 /** The row for new data. A directory gets a home if the node has said that it lacks it, as Skep then creates it. */
 function rowForFirstStart({ view, user, data, node }: Start, inputs: DecisionInputs): RowUpdate | undefined {
   const location = inputs.locations.get(data.id);
+  // Data gets a home if only this replica writes it, or if the service keeps its replicas together (`isOnlyCopy`). Data
+  // on a shared file system gets none.
   if (!data.isOnlyCopy || location === undefined || location.isShared) return undefined;
   const { copyNodeIds, silent } = location;
   const isDirectory = isBindDirectory(data.id);
@@ -172,6 +174,7 @@ function rowForLaterStart(start: Start, row: Volume, { blocker }: DecisionInputs
   if (!isBoundToHome(view, user, data, row)) {
     // The replica may write before the leader learns of its start, and may never be seen running.
     const isCache = hasChosenPrefer(user.spec, view.cluster) || !isDataSource(data.id);
+    // The writes to a cache do not matter, so its copy is listed as merely outdated.
     const state = isCache ? "superseded" : "replica";
     return { row: copyTransitions.copyFound(row, view.table("node"), [node.id], { state }) };
   }
@@ -222,6 +225,7 @@ function isSuperseded({ view, task }: Start, { home }: Volume): boolean {
 function withOwner({ view, user, data }: Start, row: Volume): Volume {
   const owner = ownerSpec(view, row);
   const isOwner = row.service === user.serviceName;
+  // The service's replicas share this data on one node, so the row keeps the slot that it has.
   if (isOwner && data.isOnlyCopy && !data.isOwn) return row;
   // Right after a scale-down, a surplus slot may still get a node. The slot that has the data must be the one that stays.
   if (isOwner && hasTaskAtHome(view, user, row)) return row;

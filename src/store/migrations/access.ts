@@ -1,4 +1,5 @@
-// Format 3 did not mark the services that a deployer has changed. The authors of their revisions tell. Pure.
+// Fills in `service.confinement`, which store format 3 lacked, from the authors of each service's revisions. This
+// *mark* lists the mounts that a deployer, a user without admin rights, has set, and that the node must check. Pure.
 
 import { millis } from "../../base/index.ts";
 import type { Credential } from "../../gen/skep/v1/access.ts";
@@ -18,11 +19,14 @@ function fromAuthors(view: View, serviceId: string): Confinement | undefined {
   const revisions = [...view.table("revision").by("service", serviceId)].sort((a, b) => b.number - a.number);
   const marks = revisions.flatMap((revision) => markOf(view, revision) ?? []);
   const all = (field: "volumes" | "readOnlyBinds") => [...new Set(marks.flatMap((mark) => mark[field]))];
+  // The deployer of the newest such revision counts, with the mounts of all of them.
   return marks[0] && { ...marks[0], volumes: all("volumes"), readOnlyBinds: all("readOnlyBinds") };
 }
 
 function markOf(view: View, { author, spec, meta }: Revision): Confinement | undefined {
+  // The author `local` used the daemon's own socket, and so had all rights.
   if (!author || author === "local" || spec === undefined) return undefined;
+  // A task that deployed through its API socket has no credential, and so no grants.
   if (author.startsWith("task "))
     return { credentialId: "", stacks: [stackOf(spec) ?? []].flat(), ...mountsToCheck(spec, []) };
   // An earlier credential with this name may have been an admin's.

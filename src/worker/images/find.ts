@@ -35,6 +35,7 @@ async function tagStateOf(
   const { id = "", names = [] } = (await engine.imageStore?.describe?.(tag, signal)) ?? {};
   // What Skep has pulled or built for one project must not restart another, which has chosen its own image.
   const isSetBySkep = async () => names.some(isNameOfStoredImage) || (await imageTags?.isOwn(tag, signal));
+  // That applies only to a service that is pinned to a digest. An ignored tag is reported like a missing one.
   const isIgnored = digest !== undefined && (await isSetBySkep());
   if (id === "" || isIgnored) return { imageId: "", digests: [], hasMoved: false };
   const hasMoved = async (): Promise<boolean> => {

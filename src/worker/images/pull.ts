@@ -53,7 +53,9 @@ interface Pull {
   idleTimer: Timer | undefined;
   readonly stop: AbortController;
   hasAnswered: boolean;
-  /** It began ahead of the tasks. Its failure may have a cause that has passed, so each task gets a second try. */
+  /**
+   * It began before any task needed the image. Its failure may have a passing cause, so each task gets a second try.
+   */
   isAhead: boolean;
   endedMs: number | undefined;
   /** The pulls in a row that have failed at the cost of the registry's rate limit, up to this one. */
@@ -101,6 +103,7 @@ export class Images {
     const removal = this.#modules.imageCollector?.removal;
     if (removal) await orAborted(removal, user.signal);
     if (isImageId(image)) return create();
+    // The image must be the user's own. A tag that only Skep has set on this node does not count.
     if (policy === "never") {
       const isSkepsTag = await this.#modules.imageCollector?.tags.isOwn(image, user.signal);
       if (!isSkepsTag && (await orAborted(this.#hasImage(image), user.signal))) return create();
@@ -352,7 +355,8 @@ export class Images {
     const onProgress = (progress: PullProgress): void => notifyProgress(pull, progress);
     const { engine, imageCollector } = this.#modules;
     const pullAs = (login: string): Promise<void> => engine.pull(image, login, onProgress, signal, wanted.platform);
-    // Registries reject an expired token even for a public image. One that has sent the manifest has accepted it.
+    // Registries reject an expired token even for a public image, so a rejected login is followed by an anonymous pull.
+    // A registry that has sent the manifest has accepted the login.
     const fetch = (): Promise<void> =>
       pullAs(auth).catch(async (error: unknown) => {
         if (auth === "" || pull.hasAnswered || !isRejection(error) || isStoredImage(image)) throw error;

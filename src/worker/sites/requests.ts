@@ -52,7 +52,10 @@ export class RequestCounter {
     });
   }
 
-  /** Servers and backends count at different moments, so a difference between them can fall for a while. */
+  /**
+   * The growth of the totals since the last call. It is never negative, although a total can fall for a while, because
+   * servers and backends count at different moments.
+   */
   #added(key: string, total: SiteRequests): SiteRequests {
     const before = this.#taken.get(key) ?? { requests: 0, errors: 0 };
     const requests = Math.max(0, total.requests - before.requests);
@@ -84,7 +87,8 @@ function addTimes(a: ResponseTimes | undefined, b: ResponseTimes | undefined): R
 
 function totalsOf(row: Row, servers: readonly Row[], times: ResponseTimes | undefined): readonly SiteRequests[] {
   const { serviceId = "", isCanary = false } = sideOf(row.backend) ?? {};
-  // HAProxy notes a 400 when a client gives up waiting. A task that hangs must not look healthy.
+  // HAProxy notes a 400 when a client gives up waiting. So the 4xx of the backend that no server has sent count as
+  // errors, or a task that hangs would look healthy.
   const unanswered = Math.max(0, row.clientErrors - servers.reduce((sum, each) => sum + each.clientErrors, 0));
   // A canary's backend falls back to the other tasks if it cannot connect. Those requests count for their side.
   const { all = 0, errors = 0 } = servers.find(({ server }) => server === fallbackServer) ?? {};

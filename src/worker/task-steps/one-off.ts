@@ -9,6 +9,7 @@ export const oneOffStep: MakeTaskStep = (task, { awaitingClient }) => {
   /** Present from the client's arrival until the start. */
   let started: PromiseWithResolvers<void> | undefined;
   let containerId: string | undefined;
+  /** Called when the client has attached. It wakes the task, and resolves once the container has started. */
   const admit = (): Promise<void> => {
     started ??= Promise.withResolvers<void>();
     task.wake.notify();
@@ -31,6 +32,7 @@ export const oneOffStep: MakeTaskStep = (task, { awaitingClient }) => {
         starting.then(started.resolve, started.reject);
         return starting;
       }
+      // No client yet: register the container for `admit`, and wait without starting it. The start is then tried again.
       const { observed } = task.container;
       if (containerId === undefined && "id" in observed) {
         containerId = observed.id;

@@ -61,6 +61,7 @@ export const volumesFromStep: MakeTaskStep = (task, { neighbours, engine, clock 
     const untilMs = clock.monotonic() + absentMaxMs;
     for (; ; await task.wake.waitAtMost(clock, absentMaxMs, task.waits)) {
       const other = taskOf(source);
+      // The source's task is on this node, but has yet to create its container. This wait has no timeout.
       if (other && other.status.state < TaskState.READY) continue;
       const container = other && (await engine.inspect(other.memo.adoption?.containerId ?? other.name, task.waits));
       const volumes = container ? volumesIn(container) : other && (await volumesLeftBy(other));
@@ -77,6 +78,7 @@ export const volumesFromStep: MakeTaskStep = (task, { neighbours, engine, clock 
     }
   };
 
+  /** Whether the source now runs with other volumes than those that this task mounted, which `prepare` has noted. */
   const hasNewVolumes = (source: VolumeSource): boolean => {
     const other = taskOf(source);
     const observed = other?.isWanted && other.status.state === TaskState.RUNNING ? other.container.observed : undefined;

@@ -97,6 +97,7 @@ export class TaskActions {
       this.#modules.images.noteRunning(task.assignment, signal);
     }
     if (isRunning(observed) || hasEnded(observed)) this.#started = "maybe";
+    // The container has never run, so no earlier daemon has started it.
     else if (this.#started === "unknown" && task.container.isFresh) this.#started = "no";
     this.#noteLiveRestore();
     const completed = withAnonymousVolumes(task.status, observed);
@@ -105,6 +106,8 @@ export class TaskActions {
     if (!this.#outages.isPossible || "kind" in observed) return;
     if (hasEnded(observed) && shouldBeRunning(task)) {
       const cause = await this.#outages.causeOf(observed.id, task, this.#modules.engine, signal);
+      // `engine`: the container ended because the engine stopped. `killedEngine`: the engine crashed shortly after the
+      // task's start for the second time in a row, so the task is probably the cause.
       if (cause !== "itself") task.markInterrupted();
       if (cause === "killedEngine") return task.report(toFailure(task.status, engineCrashedTwiceError));
       if (cause === "engine") this.#modules.log.info("task ended because the engine stopped", { task: task.name });
@@ -116,10 +119,11 @@ export class TaskActions {
   #mayMissOomEvent({ err }: Report): boolean {
     const { assignment, hadOomKill, oomKill } = this.#task;
     if (this.#hasWaitedForOomEvent || oomKill === "at exit" || !isExitError(err)) return false;
+    // An OOM kill is likely if the container has had one before, or if it has a memory limit and was killed.
     return hadOomKill || (err === killedError && Boolean(assignment.spec?.resources?.limits?.memoryBytes));
   }
 
-  /** The run then decides again. */
+  /** Reports nothing. After the wait, the task's loop chooses its next step again. */
   #waitForOomEvent(signal: AbortSignal): Promise<void> {
     this.#hasWaitedForOomEvent = true;
     return sleep(this.#modules.clock, oomEventWaitMs, signal);

@@ -31,7 +31,10 @@ export interface Writer {
  */
 export type WriterState = "wanted" | "stopping" | "removed" | "foreign";
 
-/** The data for which `task` must wait until `other` has ended. `own` describes the task itself. */
+/**
+ * The volume or directory for which `task` must wait until `other` has ended. Undefined: it need not wait. `own`
+ * describes the task itself.
+ */
 export function conflictingData(
   task: TaskAssignment,
   own: Writer,
@@ -46,6 +49,7 @@ export function conflictingData(
   const isSameName = other.serviceName === own.serviceName;
   // With `order: start-first`, the service's old and new tasks overlap on purpose.
   if (isSameService && task.data?.startsFirst) return undefined;
+  // The task waits for a container that has already replaced it, and for another container of the same replica.
   if (other.succeeds.includes(own.taskId)) return shared[0];
   if (isSameName && other.slot === own.slot) return shared[0];
   // Any other container blocks the task only if it is on its way out, or foreign, and only on data that is the task's

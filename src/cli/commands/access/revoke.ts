@@ -84,6 +84,7 @@ async function withCreators(all: readonly AccessCredential[], client: Client): P
 
 async function readSwarmSecrets(client: Client): Promise<SwarmSecrets> {
   const [backups, info, secrets, services, logins, sites] = await Promise.all([
+    // No volume is named "-", so this reads only whether backups are on.
     client.get<BackupList>("/skep/v1/backups", { query: { names: "-" } }),
     // `/swarm` would reveal the join tokens, which the audit trail records.
     client.get<Info>("/info"),

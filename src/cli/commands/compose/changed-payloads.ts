@@ -12,6 +12,7 @@ import { loadWith, withoutWarnings } from "./project.ts";
 
 /** Never rejects, because the command itself needs neither these files nor the right to read secrets. */
 export async function warnOfChangedPayloads({ flags, args, client, io }: ComposeCall): Promise<void> {
+  // There is no file to compare if it comes from stdin, or if the user has named only the project.
   if (flags.file ? flags.file.includes("-") : flags["project-name"]) return;
   const stack = await loadWith({ flags, io: withoutWarnings(io) }, { targets: args }, (project) =>
     convertProject(project, false, "compose"),
@@ -20,6 +21,7 @@ export async function warnOfChangedPayloads({ flags, args, client, io }: Compose
   const used = stack?.payloads.filter((each) => each.spec && services.some((service) => uses(service, each))) ?? [];
   const changed = await mapAtMost(used, requestsAtOnce, async (payload) => {
     const rotation = await rotate({ ...payload, except: [] }, client, { dryRun: true }).catch(() => undefined);
+    // A deploy would not apply the file if a user has rotated the content by hand, or if the file's value is revoked.
     return rotation?.Changed && !rotation.RotatedBy && !rotation.Revoked ? [`${payload.kind} ${payload.name}`] : [];
   });
   const names = changed.flat();

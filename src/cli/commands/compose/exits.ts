@@ -48,8 +48,10 @@ export class ExitWatcher {
       .filter(({ task }) => !this.#ended.has(task.ID))
       .filter((each) => !wasReplaced(each) || wasRunning(each.task))
       .sort((a, b) => Date.parse(a.task.Status.Timestamp) - Date.parse(b.task.Status.Timestamp));
+    // A task that ran at the last poll and is no longer listed was removed, which is an exit too.
     const deleted = [...this.#running.values()].filter(({ task }) => !ids.has(task.ID));
     const exits = [...newlyEnded, ...deleted];
+    // A task that was already stopping when it was first seen is being replaced, so its end must not count.
     const running = all
       .filter(({ task }) => isRunning(task))
       .filter(({ task }) => task.DesiredState !== "shutdown" || wasRunning(task));
@@ -59,6 +61,7 @@ export class ExitWatcher {
   }
 }
 
+/** Whether the task is in a state after `running`, whose progress is 1. */
 export const hasEnded = ({ Status }: Task): boolean => stateProgress(Status.State) > 1;
 
 /** A task that was rejected, lost or removed has no code of its own, and must not look like a success. */

@@ -28,7 +28,7 @@ export async function wait(call: ComposeCall<typeof waitForExitFlags>): Promise<
     code ||= exitCodeOf(task);
   };
   for (const each of chosen) {
-    // A task that is delayed stands for the restart of one that has exited.
+    // A task with the desired state "ready" waits out a restart delay. The failed task before it has the exit code.
     const task =
       (each.task.DesiredState === "ready" && each.earlier.find(({ Status }) => Status.State === "failed")) || each.task;
     if (hasEnded(task)) report({ ...each, task });

@@ -173,7 +173,8 @@ async function* linesUntil(
     if (!ended.aborted) throw error;
   }
   if (!ended.aborted) return;
-  // Of several replicas, one may not have sent any line yet.
+  // A single replica is read again from its last lines. Of several, one may not have sent any line yet, so the whole
+  // period is read again.
   const [oldest] = service.Spec.Mode.Replicated?.Replicas === 1 ? [...newest.values()].sort() : [];
   const since = oldest && { since: (Date.parse(oldest) / 1000).toFixed(3) };
   try {

@@ -56,7 +56,10 @@ export const ls = verb({
   },
 });
 
-/** The lines of a volume's copies. The home's line tells of a move, so the staging copy has no line. */
+/**
+ * The lines of a volume's copies. The *home* copy, which has the current data, comes first, and is listed even if it is
+ * missing. Its line tells of a move, so the move's temporary `staging` copy has no line.
+ */
 function volumeRows(volume: SwarmVolume): readonly Line[] {
   return volume.Copies.filter(({ Role, Presence }) => Role !== "staging" && (Role === "home" || Presence !== "missing"))
     .sort(
@@ -136,7 +139,7 @@ function errorText({ Warning, Failure, Problems }: SwarmVolume, { Role }: SwarmV
   return Role === "local" || Role === "remote" ? nested : "";
 }
 
-/** Names the users of a copy. No service uses an older copy. */
+/** Names the services and the other containers that use a copy. Services use only copies with these three roles. */
 function usersText({ Services }: SwarmVolume, { Role, Containers }: SwarmVolumeCopy): readonly string[] {
   const services = ["home", "local", "remote"].includes(Role) ? Services : [];
   return [...services, ...Containers.filter((name) => !services.some((service) => name.startsWith(`${service}.`)))];

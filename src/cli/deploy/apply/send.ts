@@ -41,6 +41,7 @@ export async function sendService(
   // daemon's hint that nothing reads the Traefik labels is premature unless the plan has it too.
   const isEarly = (text: string): boolean => text.startsWith(traefikHintPhrase) && !change.plan.Warnings.includes(text);
   const planned = (phrase: string) => change.plan.Warnings.filter((text) => text.startsWith(phrase));
+  // The plan and the daemon may word the warning about a lost access restriction differently. One of them is enough.
   const isSaid = (text: string): boolean =>
     said.includes(text) ||
     (text.startsWith(lostProtectionPhrase) && planned(lostProtectionPhrase).some((each) => said.includes(each)));

@@ -58,7 +58,10 @@ export function addedContainerNames({ services }: Stack, members: readonly Servi
   return services.map(({ spec }) => nameOf(spec)).filter((name) => name && !held.has(name));
 }
 
-/** A limited deployer gets only the names that start with its stack's name. */
+/**
+ * Whether the service really has its `container_name`. If a deployer who is limited to some stacks has set it
+ * (`Confined`), it counts only if it starts with the stack's name.
+ */
 function holdsName({ Confined, Spec }: Service): boolean {
   return !Confined || startsWithStack(nameOf(Spec) ?? "", Spec.Labels?.[stackLabel]);
 }

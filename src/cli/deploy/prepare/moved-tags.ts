@@ -58,7 +58,10 @@ export async function withMovedTags(
   return { ...stack, services: await Promise.all(stack.services.map(follow)) };
 }
 
-/** Under the other policies, the registry decides. Each run of a scheduled job takes what its plain tag names. */
+/**
+ * Whether the service follows its tag on the node. Under the pull policy `always`, the registry decides instead. A
+ * scheduled job with a plain tag needs no update, because each run takes what the tag names.
+ */
 function followsTag({ spec, currentBuild, pullPolicy }: StackService, resolve: string | undefined): boolean {
   const { kind = "always" } = effectivePolicy(pullPolicy, resolve) ?? {};
   const image = taggedImageOf(spec);
@@ -67,7 +70,7 @@ function followsTag({ spec, currentBuild, pullPolicy }: StackService, resolve: s
   return !hasDigest(image) && !isStoredImage(image) && parseImage(image) !== undefined;
 }
 
-/** The stand-in of an image mount has the name of its service before a colon. */
+/** An image mount is passed in like a service, with a name that starts with `SERVICE:`. */
 function usedImageOf({ name, spec, currentBuild = spec }: StackService): UsedImage {
   return { Service: name.replace(/:.*/s, ""), Image: imageOf(currentBuild) };
 }

@@ -29,6 +29,7 @@ export function firewall(host: Host, context: Context): readonly CheckResult[] {
   } catch {
     problems.push(unread("nft -j list ruleset"));
   }
+  // A host has two iptables backends, nft and legacy. The kernel obeys both, but Skep's rules are in only one.
   if (/^-P FORWARD DROP$/m.test(host.otherIptables)) {
     const [used, other] = host.isIptablesLegacy ? ["legacy", "nft"] : ["nft", "legacy"];
     const message = `iptables-${other} drops forwarded packets, but Skep's rules are in iptables-${used}`;

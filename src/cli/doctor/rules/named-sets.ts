@@ -7,8 +7,8 @@ import { nftObjects } from "./inbound.ts";
 type Rule = (host: Host, context: Context) => readonly CheckResult[];
 
 /**
- * Applies the rule with the sets in place. A failure that only their elements show becomes a warning, because it would
- * change the exit code for a host that has always passed.
+ * Runs one of the doctor's rules with the sets' elements in place. A failure that only those elements show becomes a
+ * warning, because it would change the exit code for a host that has always passed.
  */
 export function withNamedSets(rule: Rule): Rule {
   return (host, context) => {
@@ -30,6 +30,7 @@ function inlined({ nft = "", nftSets = [] }: Host): string | undefined {
   const texts = objects.map((object) => {
     const { family, table } = isRecord(object["rule"]) ? object["rule"] : { family: "", table: "" };
     return JSON.stringify(object, (key, value: unknown) => {
+      // In nft's JSON, a rule names a set as `"right": "@admins"`, and a map as `"data": "@ports"`.
       const isUse = (key === "right" || key === "data") && typeof value === "string";
       const set = isUse ? sets.get(`${String(family)} ${String(table)} ${value}`) : undefined;
       return set ? { set } : value;

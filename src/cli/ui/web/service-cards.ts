@@ -14,11 +14,14 @@ const explained = ["tasks-failing", "tasks-unschedulable", "data-unavailable", "
  */
 export function serviceCards(board: Board, service: ServiceOverview, hasRollout: boolean) {
   const { Update: _, Notes: __, ...Explanation } = service.Explanation;
+  // `own` is a card made from the service's explanation. `listed` are its cards in the leader's list of problems.
   const own = serviceProblem({ ...service, Explanation }, board.atMs);
   const listed = problemsOf(board, "service", service.ID);
-  // The short waits of a healthy rollout would make the page jump.
+  // There is no `details` card if nothing needs explaining, or during a healthy rollout, whose short waits would make
+  // the page jump.
   if (own.reasons.length === 0 || (hasRollout && own.health === "busy"))
     return { problems: listed.filter(({ code }) => !(hasRollout && code === "update-paused")), details: undefined };
+  // `details` absorbs the problems that it explains better, and those with the same title, whose reasons it keeps.
   const replaced = listed.filter(({ code = "" }) => explained.includes(code));
   const alike = listed.filter((each) => each.title === own.title && !replaced.includes(each));
   const merged = [...replaced, ...alike];

@@ -7,6 +7,10 @@ import { nodeName } from "../../../model/index.ts";
 import type { BackupPlan } from "../../../store/index.ts";
 import type { Loss } from "./loss.ts";
 
+/**
+ * For a volume that may not be lost. With `open`, the nodes will tell soon. Otherwise `loss.node` has a volume of that
+ * name, and only the user knows whether it has the data. `home` is the node that is recorded as having the data.
+ */
 export function undecidedVolume({ id, home }: Volume, loss: Exclude<Loss, { kind: "lost" }>): LostVolume {
   if (loss.kind === "open") return { Name: id, Message: loss.reason, Steps: ["run this command again later"] };
   const node = nodeName(loss.node);
@@ -43,6 +47,7 @@ export function replicatedVolume(
   plans: readonly BackupPlan[],
   lostIds: ReadonlySet<string>,
 ): LostVolume | undefined {
+  // If all replicas have the same data, only the first replica's volume is backed up. `savedAs` names that volume.
   const first = plans.find((plan) => plan.id === id)?.savedAs;
   if (first === undefined) return undefined;
   const other = plans.find(
@@ -65,6 +70,7 @@ export function unsavedVolume({ id }: Volume, Message: string): LostVolume {
   };
 }
 
+/** For a volume that could be restored, but has to wait for the volume `blocker`. */
 export function heldVolume(Name: string, blocker: string): LostVolume {
   return {
     Name,

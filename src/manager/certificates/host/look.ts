@@ -11,6 +11,7 @@ import { isLocalAddress } from "../check.ts";
 const lookTimeoutMs = 8_000;
 const answerBytesMax = 1024;
 
+/** Empty: the name has no such records. Undefined: the lookup failed, so nothing is known. */
 type Addresses = readonly string[] | undefined;
 type NewResolver = (server?: string) => Resolver;
 
@@ -18,6 +19,7 @@ export function resolve(name: string, signal: AbortSignal): Promise<Addresses> {
   return bounded(signal, resolverAt, async (open) => addressesOf(name, open()));
 }
 
+/** Asks the zone's own name server, to bypass caches. The target of a CNAME is looked up with the host's resolver. */
 export function resolveAtSource(name: string, signal: AbortSignal, newResolver = resolverAt): Promise<Addresses> {
   return bounded(signal, newResolver, async (open) => {
     const server = await zoneServerOf(name, open);
@@ -32,7 +34,7 @@ export function resolveAtSource(name: string, signal: AbortSignal, newResolver =
 /** Asks a name server for TXT records. Undefined: it gives no clear response. */
 export function txtAt(server: string, name: string, signal: AbortSignal, newResolver = resolverAt): Promise<Addresses> {
   return bounded(signal, newResolver, async (open) => {
-    // More hosts have IPv4.
+    // Prefers the server's IPv4 address, because many hosts cannot reach IPv6.
     const [address] = ((await addressesOf(server, open())) ?? [])
       .filter((each) => !isLocalAddress(each))
       .toSorted((a, b) => Number(a.includes(":")) - Number(b.includes(":")));

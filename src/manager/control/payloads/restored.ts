@@ -26,6 +26,7 @@ export async function repeatRotation(view: View, writer: Writer, rotated: Rotate
   const replaced = await writer.update((tx) => replaceRevoked(tx, rotated));
   if (replaced === undefined) return;
   const rollout = { kind: "secret", name: payloadName(replaced), except: new Set<string>() } as const;
+  // The revisions that a failed update would return to must not have the revoked value either.
   await writer.update((tx) => redirectFallbacks(tx, rollout.name));
   while (outdatedServices(view, rollout).length > 0) await writer.update((tx) => updateServices(tx, rollout));
 }
@@ -34,6 +35,7 @@ export async function repeatRotation(view: View, writer: Writer, rotated: Rotate
 function replaceRevoked(tx: Transaction, { name, digests, current: later }: RotatedSecret): Payload | undefined {
   const saved = currentOf(tx, name);
   addRevocations(tx, name, digests, later?.spec?.data);
+  // `saved` is the version in the backup, and `later` the one after the rotations. Only a revoked value is replaced.
   if (!saved?.spec || !later?.spec || !isRevoked(tx, name, saved.spec.data)) return undefined;
   const spec = { ...later.spec, annotations: saved.spec.annotations };
   tx.put("secret", { ...later, meta: tx.table("secret").get(later.id)?.meta, spec, number: saved.number + 1 });

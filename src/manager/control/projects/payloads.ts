@@ -18,7 +18,10 @@ export function releasedPayloadIds(view: View, kind: PayloadKind, stack: string)
   return new Set(specs.flatMap(({ task }) => referencesOf(task?.container, kind).map(({ id }) => id)));
 }
 
-/** The kept version that a new secret or config repeats. With its id, the services have the specs of their release. */
+/**
+ * The kept version with the same name and content as a new secret or config. If the new one reuses its ID, the services
+ * get the same specs as in their release.
+ */
 export function keptTwinOf(view: View, kind: PayloadKind, row: Payload): Payload | undefined {
   const stack = stackOf(row.spec);
   if (stack === undefined || projectConfigOf(view, stack) === undefined) return undefined;

@@ -11,7 +11,10 @@ export function updateProject(tx: Transaction, name: string, change: (project: P
   if (!deepEqual(before, after)) tx.put("project", after);
 }
 
-/** Follows a client's write of a config. `after` is undefined for a removal. */
+/**
+ * Follows a client's write of a config; `after` is undefined for a removal. One config stands for each Compose project.
+ * Once that is gone, the project's record is trimmed.
+ */
 export function recordConfig(tx: Transaction, before: Payload | undefined, after: Payload | undefined): void {
   const name = (after && projectOfConfig(after)) ?? (before && projectOfConfig(before));
   if (name !== undefined && tx.table("project").get(name) && !projectConfigOf(tx, name))

@@ -47,6 +47,7 @@ function hadTimeToWrite(task: Task, nowMs: number): boolean {
   if (!isTerminal(state)) return !restart?.backoffMs || Math.abs(nowMs - statusAtMs(task)) >= writesAfterMs;
   // It ran long enough to fail its health checks.
   if (isUnhealthyError(status?.err)) return true;
+  // An ended task counts if it is known to have lasted long enough. For a retry, the end of its delay will do as start.
   const startedAt = restart?.runningSince ?? (restart?.backoffMs ? restart.notBefore : undefined);
   return startedAt !== undefined && statusAtMs(task) - millis(startedAt) >= writesAfterMs;
 }

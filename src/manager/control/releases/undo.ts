@@ -26,7 +26,7 @@ export interface Undo {
 /** Undefined: the deploy is the stack's first. */
 export function undoOf(stack: Stack): Undo | undefined {
   const held = stack.view.table("stackLock").get(stack.name);
-  // `lock` and `own` are the lock and the release of the failed deploy.
+  // `lock` and `own` are the lock and the release of the failed deploy. A lock that a rollback holds is no deploy's.
   const lock = held?.rollback ? undefined : held;
   const own = stack.release(lock?.release);
   const earlier = stack.releases.filter((each) => each !== own);
@@ -47,6 +47,7 @@ export function undoOf(stack: Stack): Undo | undefined {
     // means that the deploy created the service, which is then left out.
     const { serviceId = "", revision = 0 } =
       (undone.has(name) ? (replaced.get(name) ?? known) : service && revisionIn(service)) ?? {};
+    // A service that the previous release lacks counts as an orphan: it exists, but is not in the Compose file.
     return serviceId ? ReleasedService.fromPartial({ isOrphan: true, ...known, name, serviceId, revision }) : [];
   });
   if (services.length === 0) return undefined;
@@ -75,7 +76,8 @@ function stateBefore(stack: Stack, lock: StackLock, name: string, isDown: boolea
   if (service === undefined) return isDown ? memberOf(released[0], name) : undefined;
   if (lock.deploy?.services.some((each) => each.name === name))
     return { serviceId: service.id, revision: revisionInEffect(stack, service) };
-  // The deploy removes the service, and only a release keeps a revision after that.
+  // The deploy removes the service, and only a release keeps a revision after that. So this takes the newest release
+  // from which the service differs in nothing important, or else the newest that has it.
   return memberOf(released.find((each) => isMinor(stack.changesSince(each, name))) ?? released[0], name);
 }
 

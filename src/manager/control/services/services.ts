@@ -119,7 +119,8 @@ export class Services {
       const before = tx.table("service").get(id);
       updateForUser(tx, id, version, named, options);
       if (options.isStopped) this.#stop(tx, id);
-      // A deploy may bring an orphan back into the file, or remove the other writer later.
+      // Refuses to start a service again whose data another service has taken over. A deploy is exempt, because it may
+      // bring an orphan back into the file, or remove the other writer later.
       if (before && !options.hasFileReplicas) requireNoSuccessorAfterUpdate(tx, before);
       overrideStops(tx, id, options.stop);
       lookAgainAtSites(tx, id, this.#modules.clock.now());
@@ -262,7 +263,10 @@ export class Services {
   }
 }
 
-/** Whoever may create the service may then also remove its predecessor. */
+/**
+ * The service that a new one replaces. It must be in the same stack, so that whoever may create the new service may
+ * also remove it.
+ */
 function predecessorOf(tx: Transaction, input: string, successor: ServiceSpec): Service {
   const service = findService(tx, input);
   deployerOf(tx)?.requireService(service);

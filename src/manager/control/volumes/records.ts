@@ -41,7 +41,10 @@ export class VolumeRecords {
     this.#writes = modules.writes;
   }
 
-  /** Lets the next task start empty. The old home's copy stays, as a stale copy. */
+  /**
+   * Lets the next task start empty, by clearing the volume's *home*, the node that is recorded as having its data. That
+   * node's copy stays, and is listed as stale.
+   */
   async forget(requestId: string, name: string, options: ForgetOptions): Promise<void> {
     await this.#writes.once(requestId, (tx) => {
       const row = requireForgettable(tx, name, options);
@@ -66,9 +69,11 @@ export class VolumeRecords {
       if (backup?.isStoppedByDeployer && !deployerOf(tx))
         tx.put("backup", { ...backup, isStoppedByDeployer: undefined });
       if (replicas) putReplicaCopies(tx, replicaTransitions.dismissed(replicas));
+      // A volume of which each replica has its own copy may have no home, and so no row in `volume`.
       if (row === undefined && replicas) return name;
       if (row === undefined) throw new SwarmError("NotFound", `volume ${name} has no home`);
-      // The conversion has listed the directory's former home as the first node with a stale copy.
+      // The row is that of a bind-mounted directory whose data was copied to a named volume. The conversion has listed
+      // the directory's former home as the first node with a stale copy.
       if (row.convertedTo !== undefined) {
         const back = copyTransitions.homeChanged(row, tx.table("node"), {
           by: "choice",

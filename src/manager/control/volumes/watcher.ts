@@ -68,7 +68,8 @@ function unsavedSettingsOf(view: View, isOpen: (row: MountedFolder) => boolean):
     .flatMap((service) => writtenDataOf(specOf(view, service)))
     .flatMap(({ id, mount: { target } }) => {
       const row = view.table("mountedFolder").get(id);
-      // A directory that an earlier release mounted gets its row from the search.
+      // A mount target that is known for settings is always watched, even without a row, which the search then creates.
+      // One that only may hold settings is watched while its row is undecided.
       const isWatched = bringsSettings(target) ? isDirectoryPath(id) : mayBeSettings(target) && row && isOpen(row);
       return isWatched && !view.table("volume").get(id)?.home ? id : [];
     });

@@ -45,7 +45,7 @@ export class NetworkFeeds {
     return [...this.#view.table("address").by("owner", nodeId)].map(({ networkId }) => networkId);
   }
 
-  /** Notes what was committed. Returns the networks that must be sent to each node. */
+  /** Updates the feeds after a commit. Returns, by node ID, the networks whose changes that node must be sent. */
   note(changes: readonly RowChange[]): ReadonlyMap<string, ReadonlySet<string>> {
     const touched = new Map<string, Set<string>>();
     const markChanged = (nodeId: string, networkId: string): void => {

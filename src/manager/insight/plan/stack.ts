@@ -135,10 +135,12 @@ class StackPlanner {
     if (planned.plan.UnplacedWhy) this.#explained += 1;
     this.#plans.set(member, planned);
     this.#open.delete(service.name);
+    // A start-first update that has no capacity for its first new task never begins, so its old tasks stay in place.
     if (isBlocked) {
       for (const { taskId } of tasksToPlace(this.#draft, member, diff.replaced)) nodes.vacate(taskId);
       restore();
     }
+    // The draft follows the nodes: it keeps only the tasks, old or new, that have a place on one.
     for (const task of diff.replaced) {
       if (nodes.nodeOfTask(task.id)) this.#draft.put("task", task);
       else if (this.#draft.table("task").get(task.id)) this.#draft.delete("task", task.id);

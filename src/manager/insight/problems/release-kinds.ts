@@ -11,7 +11,9 @@ export const releaseKinds = {
     find(_, { view }) {
       const releases = view.table("release");
       return [...releases.all()].flatMap(({ stack, number, result, pending, services, meta }) => {
+        // Only the stack's newest release counts. `pending` lists the services that its deploy did not reach.
         if (result !== "interrupted" || pending.length === 0 || releases.get(releaseId(stack, number + 1))) return [];
+        // It is no problem if the stack has been removed since, or if another deploy is under way and holds its lock.
         const isDown = !services.some(({ serviceId }) => view.table("service").get(serviceId));
         if (isDown || view.table("stackLock").get(stack)) return [];
         return {

@@ -1,4 +1,5 @@
-// Asks every kind about every object. Pure. The cost grows with the number of rows.
+// Finds the swarm's problems, by checking every object for every kind of problem. Pure. The cost grows with the number
+// of rows.
 
 import type { ProblemObject } from "../../../docker/index.ts";
 import type { Cluster, Node, Service } from "../../../gen/skep/v1/objects.ts";
@@ -58,7 +59,7 @@ export function* scanSteps(swarm: SwarmFacts): Generator<void, readonly Found[]>
   ].flat();
 }
 
-/** Lists a lost address as one problem, without the faults of the node that follow from it. */
+/** If a node's host has lost its IP address, that is one problem, and the faults that follow from it are left out. */
 function scanNode(node: Node, swarm: SwarmFacts): readonly Found[] {
   const found = ask(nodeKinds, node, { Type: "node", ID: node.id, Name: nodeName(node) }, swarm);
   if (lostAddressOf(node) === undefined || !found.some(({ kind }) => kind === "no-overlay")) return found;

@@ -42,6 +42,7 @@ export function convergenceWithWarnings(view: View, service: Service, nowMs: num
     ...[idleHttpLabelText(specOf(view, service)) ?? []].flat(),
   ];
   const Hints = closedPortHints(view, service);
+  // Set while a task is still starting, and may be migrating its data.
   const start = dataStartOf(view, service, nowMs);
   const Activity = activityOfService(view, service, nowMs);
   const Start = startProgressOf(view, service, nowMs);
@@ -69,8 +70,8 @@ export function anonymousPlanWarnings(before: View, draft: View, service: Servic
 }
 
 /**
- * The notes on anonymous volumes. One that is mounted below a volume with a row gets no note, because that volume
- * reports it as a problem.
+ * The notes on anonymous volumes. One that is mounted below a volume that the table `volume` tracks gets no note,
+ * because that volume reports it as a problem.
  */
 export function anonymousNotes(view: View, service: Service): readonly Note[] {
   const spec = specOf(view, service);
@@ -79,6 +80,7 @@ export function anonymousNotes(view: View, service: Service): readonly Note[] {
   const notes = nested
     .filter(({ ids }) => !ids.some((id) => view.table("volume").get(id)))
     .map((each): Note => ({ feature, kind: "warning", reason: "below-a-mount", message: nestedWarning(each) }));
+  // `others` are the anonymous volumes outside any named mount. They get a note only in a service with one replica.
   if (others.length === 0 || !hasOneSlot(spec) || isJob(spec)) return notes;
   return [...notes, { feature, kind: "waiting", reason: "anonymous", message: anonymousText(service.name, others) }];
 }

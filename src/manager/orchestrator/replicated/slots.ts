@@ -86,13 +86,14 @@ export function bySlotId(a: SlotId, b: SlotId): number {
 }
 
 function replicaOf(context: ServiceContext, members: readonly Task[]): readonly Task[] {
-  // Scaling and updates see only the replacement of a stranded task. In a global service there is no replacement.
+  // A *stranded* task is one that should run, but is on a Down node. Scaling and updates see only its replacement,
+  // except in a global service (slot 0), which has none. Canaries and the earlier runs of a job never count.
   const tasks = members.filter((task) => {
     const role = roleOf(task);
     return role !== "canary" && !(role === "stranded" && task.slot > 0) && !isFromEarlierIteration(context, task);
   });
   const wanted = tasks.filter(isWanted);
-  // Caches keep the result, and a filtered array reserves room for 17 tasks.
+  // Returns the same array to save memory: caches keep the result, and a filtered array reserves room for 17 tasks.
   if (wanted.length === members.length) return members;
   if (wanted.length > 0) return wanted;
   // Scaling must not fill a slot whose replacement is deferred.
@@ -109,7 +110,7 @@ function replicaOf(context: ServiceContext, members: readonly Task[]): readonly 
   return isPermanentlyFinished(context, youngest) ? [youngest] : [];
 }
 
-/** Whether the task ended by itself and its policy allows no restart, or it was a job's only attempt. */
+/** Whether no task follows this one: its job runs at most once, or it ended by itself and may not restart. */
 function isPermanentlyFinished(context: ServiceContext, task: Task): boolean {
   if (isLastAttempt(context, task)) return true;
   return (

@@ -5,6 +5,10 @@ import { containerHolder, inheritedIdentity, keepsContainers } from "../../../mo
 import { slotKeyOf, taskSpecOf, type View } from "../../../store/index.ts";
 import { youngestFirst } from "../service-context.ts";
 
+/**
+ * Gives a new task the container and the hostname that it inherits. As under Docker Compose, a restart then keeps the
+ * container's files. Only services with Compose's defaults do this, and no jobs.
+ */
 export function withIdentity(view: View, task: Task, keptHostname: () => string | undefined): Task {
   const service = view.table("service").get(task.serviceId);
   const spec = taskSpecOf(view, task);
@@ -14,6 +18,7 @@ export function withIdentity(view: View, task: Task, keptHostname: () => string 
   return { ...task, identity: inheritedIdentity(service, { task, spec }, last, keptHostname()) };
 }
 
+/** The task that has the replica's current container, among all tasks of one slot. */
 export function holderIn(slot: readonly Task[]): Task | undefined {
   return containerHolder(slot.toSorted(youngestFirst).reverse());
 }

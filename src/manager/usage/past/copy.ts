@@ -80,7 +80,9 @@ export class UsageCopy implements LocalUsageCopy {
     return (await this.#inTurn(async (files) => [...files.keys()])) ?? [];
   }
 
-  /** The first slots of a file. One that is missing or cannot be read is empty. */
+  /**
+   * The first slots of a file; a *slot* has the samples of one period. A missing or unreadable file counts as empty.
+   */
   async read(name: string, kind: Kind, slots = fileSlots): Promise<Slots> {
     const file = await this.#inTurn(async (files) => (files.has(name) ? this.#read(name, kind, slots) : undefined));
     return file ?? new Slots(name, kind, slots);
@@ -191,6 +193,8 @@ export class UsageCopy implements LocalUsageCopy {
     files.delete(series);
     files.set(series, this.#modules.clock.monotonic());
     await this.#withFile(series, true, async (file) => {
+      // A file has two ring buffers: a fine one for the last day, and a coarse one for the longer history. A *tick* is
+      // the time of a sample.
       for (const ring of [minuteRing, monthRing]) {
         for (const position of new Set(ticks.map((tick) => positionOf(ring, tick)))) {
           const slot = new Slots(series, kind, 1, await file.read(slotBytes, position * slotBytes));
@@ -204,6 +208,7 @@ export class UsageCopy implements LocalUsageCopy {
   }
 
   async #merge(name: string, kind: Kind, blocks: readonly UsageBlock[], tick: number, files: Map<string, number>) {
+    // The disk is nearly full, or was until history was deleted, so nothing from other copies is stored.
     if (this.#shortage.sinceMs !== undefined || this.#deletedBytes > 0) return false;
     if (this.#erased.has(name) || (!files.has(name) && files.size >= seriesMax)) return true;
     files.set(name, files.get(name) ?? -Infinity);

@@ -1,4 +1,6 @@
-// Builds what a node must hold and witness, from the stored leases alone. Pure.
+// Builds a node's order about failover leases, from the stored leases alone. The *home*, the node with the data,
+// *holds* a lease, and its tasks are frozen when that expires. The node with the standby copy is the lease's *witness*.
+// Pure.
 
 import type { LeaseOrder, LeaseReport } from "../../../gen/skep/v1/lease.ts";
 import { type Lease, LeaseState } from "../../../gen/skep/v1/standby.ts";
@@ -16,7 +18,8 @@ export function orderFor(
   const witnessed = leases.filter(({ witness }) => witness === nodeId);
   const isRevoked = ({ state }: Lease): boolean => state === LeaseState.REVOKED;
   const isHome = (id: string): boolean => view.table("volume").get(id)?.home === nodeId;
-  // After a failover, the old home is not released, so its tasks stay frozen until they are stopped.
+  // A lease that the node reports and the store no longer has is released, if the node still is the volume's home.
+  // After a failover it is not, so the old home's tasks stay frozen until they are stopped.
   const released = report?.holds.filter(
     ({ id, volumes }) => !own.some((each) => each.id === id) && volumes.some(isHome),
   );
@@ -35,5 +38,6 @@ export function orderFor(
 function ingressAddressOf(view: View, nodeId: string): string {
   const networkId = ingressOf(view)?.id;
   const address = [...view.table("address").by("owner", nodeId)].find((each) => each.networkId === networkId);
+  // The ID of an address row is `NETWORK/IP`.
   return address?.id.split("/")[1] ?? "";
 }

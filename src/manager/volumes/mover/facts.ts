@@ -33,7 +33,10 @@ export type MoveFacts = ReadonlyMap<string, NodeCopies>;
 
 export const noFacts: MoveFacts = new Map();
 
-/** `nodeIds`: the targets. Absent: all nodes. */
+/**
+ * Asks the nodes about these groups. A *group* is the volumes that must move together, and its *home* is the node that
+ * has them. `nodeIds`: the targets. Absent: all nodes.
+ */
 export async function askForMoves(
   volumes: Pick<NodeVolumes, "list">,
   groups: readonly Group[],

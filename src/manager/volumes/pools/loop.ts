@@ -1,4 +1,5 @@
-// Compares where data belongs with where its home has it, and moves each group into or out of its pool.
+// Asks each *home*, the node that has a volume's data, whether that data is in the pool that its labels call for, and
+// moves each group of volumes into or out of its pool.
 //
 // A move copies while the tasks run, and stops them only for the last pass. It waits until no deploy, update or job
 // uses the group. The node alone knows where the files are, so a new leader only has to ask again.
@@ -211,7 +212,8 @@ export class PoolLoop extends LeaderLoop<PoolLoopModules> {
 /** The move that the plan calls for, if any. Data in the wrong pool first moves out, and enters the right one later. */
 function moveOf(plan: PoolPlan, copy: VolumeCopy | undefined): Move | undefined {
   const present = copy?.pool?.name ?? "";
-  // The node may have chosen another pool of the stack. The next plan knows it.
+  // The data is in another pool of the same stack, which the node chose and the row does not record yet. The next plan
+  // will accept that pool.
   const isUnrecorded = !isInPool(plan.row) && poolFamily(present) === poolFamily(plan.pool ?? "");
   if (
     !copy ||

@@ -7,8 +7,11 @@ import { nameKey, nestedVolumes, removedAnonymousMax, type View } from "../../..
 
 export function requireWholeBackup(view: View, volume: string): void {
   const refusal = (text: string) => new SwarmError("FailedPrecondition", `the backup would be incomplete: ${text}`);
+  // For example, a service mounts this volume at `/var/lib`, and its image declares `VOLUME /var/lib/mysql`. The
+  // database's files are then in an anonymous volume, and not in this one.
   const nested = nestedVolumes(view).find(({ ids }) => ids.includes(volume));
   if (nested) throw refusal(nestedWarning(nested));
+  // The volume's row remembers such mounts, so the refusal outlasts the service's removal.
   const remembered = view.table("volume").get(volume)?.anonymous;
   const [left, ...others] = remembered?.filter(({ service }) => serviceIdOf(view, service) === undefined) ?? [];
   if (left === undefined) return;

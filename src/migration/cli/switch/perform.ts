@@ -1,4 +1,4 @@
-// Carries out one step of a group. Each step is safe to repeat.
+// Carries out one step in moving a group of services from Docker's swarm to Skep, or back. Each step is safe to repeat.
 
 import { mapAtMost } from "../../../base/index.ts";
 import { segment, unlessNotFound } from "../../../cli/client.ts";
@@ -38,6 +38,7 @@ export async function perform(
       return migration.skep.post("/skep/v1/move/switch", { body: { Services: action.changes } });
     case "pause":
       return pauseNodes(migration);
+    // To *park* a service is to stop its tasks in Docker, but keep it there so that `restore` can start it again.
     case "park":
       return each(action.services, ({ docker, record }) => docker && park(engine, docker, record));
     case "signal":

@@ -126,6 +126,7 @@ export class LogCopier {
   async #markQueued(task: EndedTask): Promise<boolean> {
     const stored = (await this.#files.list()).filter(({ source }) => source === task.source);
     if (stored.some((each) => isQueued(each, task))) return true;
+    // An entry with `loss` is a gap, and one without is a file of lines. `uncopied` is a copy that was given up.
     const isCopied = stored.some(({ taskId, toMs, loss }) => taskId === task.taskId || (!loss && toMs > task.endedMs));
     if (isCopied && !stored.some(({ loss }) => loss === "uncopied")) return false;
     await this.#files.addGap(task, 0, task.endedMs, "queued");

@@ -16,7 +16,7 @@ const storedBytes = Uint8Array.from({ length: 256 }, (_, byte) => {
   const character = String.fromCharCode(byte);
   return '"\\\r'.includes(character) ? 2 : character < " " || "<>&".includes(character) ? 6 : 1;
 });
-/** The share of a file that this count finds at least. */
+/** The estimate of a log's size may be too low, so a log counts as full at this share of `fullLogBytes`. */
 const countedShare = 0.9;
 /** A first line counts as the container's first if it came within this time, and this share of the time to fill the log. */
 const start = { ms: 30_000, share: 0.01 };
@@ -42,6 +42,7 @@ export async function* linesAndRotation(
     if (lackingBytes > 0) continue;
     lackingBytes = Number.POSITIVE_INFINITY;
     const fullMs = Date.parse(read.timestamp);
+    // A full log whose first line came long after the container's creation has probably lost its earlier lines.
     const isLate = toMs - createdMs > Math.min(start.ms, (fullMs - createdMs) * start.share);
     // A follower has seen the lines that were written since it began.
     if (isLate && !(options.follow && fullMs > nowMs)) yield { fromMs: createdMs, toMs, loss: "rotated" };

@@ -41,6 +41,8 @@ export function decidingChains(rulesOf: (chain: string) => readonly InputRule[])
         chain,
         rulesOf(chain).flatMap((rule) => {
           if (typeof rule.target === "string" || decides(rule.target.chain)) return rule;
+          // After a goto, the rest of this chain is skipped. So a goto to a chain that decides nothing acts as a
+          // return.
           return rule.target.isGoto ? { ...rule, target: "return" as const } : [];
         }),
       );

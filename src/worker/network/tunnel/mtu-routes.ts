@@ -5,7 +5,10 @@ import { type Batch, lines, optional } from "../batch.ts";
 import { without } from "../collections.ts";
 import { type Tunnel, tunnelName } from "./tables.ts";
 
-/** The routing table, and the priority of its rule, which precedes that of an aliased node. */
+/**
+ * The number of the routing table, and the priority of the rule that selects it. That rule must come before the one
+ * that routes all packets from this node's inner tunnel address.
+ */
 const table = 4_789;
 const rule = `oif ${tunnelName} lookup ${table}`;
 

@@ -70,7 +70,7 @@ export interface Step {
   readonly state: PathsState;
   /** Only a step with `sessions` has any. */
   readonly retries: readonly Retry[];
-  /** The same holds for these. */
+  /** Likewise, only a step with `sessions` has any. */
   readonly detours: readonly Detour[];
   /** Whether a session has vanished from the kernel. */
   readonly isAltered: boolean;
@@ -158,6 +158,7 @@ function ownRowOf({ nodes = [], nodeId, dataPathAddr }: Observations): Peer | un
 function planWithoutOwnRow(nodes: readonly Peer[], ownHost: string): PathPlan {
   const mode = enforcedModeOf(nodes);
   const hosts = nodes.map(({ host }) => host);
+  // `strict` still allows unencrypted traffic between two private addresses. Without a mode, all hosts may get it.
   const plain = mode === "strict" && isPrivateAddress(ownHost) ? hosts.filter(isPrivateAddress) : [];
   if (mode === undefined || plain.length === hosts.length) return plainPaths;
   const destinations = new Map(plain.map((host) => [host, host]));

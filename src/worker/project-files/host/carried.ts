@@ -43,6 +43,7 @@ export class CarriedStates {
       // Only a directory has a birth time. A task may have replaced it, or one of its parents.
       if (nested.birth !== (await birthOf(child).catch(() => undefined))) continue;
       const list = await listOf(child, nested, path);
+      // An empty birth time means a mounted single file. Only its notes travel, and not its deletion.
       lists.push(nested.birth === "" ? list.filter(isNote) : list);
     }
     // A directory that has arrived here and was not synced since passes on the list that it came with.
@@ -98,7 +99,10 @@ export class CarriedStates {
   }
 }
 
-/** Lists the outermost deleted entries and the notes, by their names below `root`. */
+/**
+ * Lists the outermost deleted entries and the notes, by their names below `root`. `base` has the entries as they were
+ * last synced, so a file with another `stamp` has been modified since.
+ */
 async function listOf(path: string, { base, pending, owner }: SyncRecord, root: string): Promise<readonly string[]> {
   await using tree = new Tree(path, { uid: 0, gid: 0 }, () => 0);
   const inRoot = (name: string) => nameOf(root, pathOf(path, name));

@@ -61,6 +61,7 @@ export class CreatedDirectories {
   async #createOrClaim(path: string, owner: Claimant, claims: boolean, writer?: string): Promise<void> {
     const use = claims ? "claimed" : "unclaimed";
     const record = await this.unclaimedRecordOf(path, claims ? owner.seniority : undefined);
+    // The directory is missing, or it is the user's or claimed already. `#create` leaves an existing one alone.
     if (record === undefined) return this.#create(path, owner, use, writer);
     if (!claims) {
       if (writer && !record.writer) await this.#records.write(path, { ...record, use, writer });
@@ -88,12 +89,18 @@ export class CreatedDirectories {
     return isTaken ? undefined : record;
   }
 
-  /** Whether the directory exists only to hold other mounts. */
+  /**
+   * Whether the directory exists only to hold other mounts. `isSynced` tells whether a path is a bind mount that a
+   * deploy fills with project files.
+   */
   async isOnlyParent(path: string, isSynced: (path: string) => Promise<boolean>): Promise<boolean> {
     return (await this.#read(path))?.use === "parent" && this.holdsOnlyMounts(path, isSynced);
   }
 
-  /** The same, although a reader may have mounted it before the tasks of the other mounts started. */
+  /**
+   * Like `isOnlyParent`, but also true if a task that only reads the directory has mounted it, before the tasks of the
+   * mounts inside it started.
+   */
   async isReadParent(path: string, isSynced: (path: string) => Promise<boolean>): Promise<boolean> {
     const record = await this.#read(path);
     const isRead = record?.use === "unclaimed" && !record.writer && !(await onThread("isMissingOrEmpty", path));

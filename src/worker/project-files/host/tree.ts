@@ -99,6 +99,7 @@ export class Tree {
     const parent = await this.#enter(parentName, false);
     if (parent === undefined) throw new Error(`${dirname(this.#path)} does not exist`);
     const created: (readonly [string, Entry])[] = [];
+    // The real names of the directories above an entry: `files/a/b.txt` in the tree `/srv/app` gives `app` and `a`.
     const stepsTo = (name: string) => name.split("/").with(0, basename(this.#path)).slice(0, -1);
     const create = async ([directory, siblings]: readonly [string, readonly (readonly [string, Entry])[]]) => {
       const all = siblings.map(
@@ -151,6 +152,8 @@ export class Tree {
    */
   async commit(files: readonly StagedFile[]): Promise<readonly boolean[]> {
     const directory = files[0] && (await this.#enter(dirname(files[0].name), false));
+    // The directory is gone. That counts as a write to the entries that were to be replaced, and as success for new
+    // ones.
     if (directory === undefined) return files.map(({ replacedStamp }) => replacedStamp === undefined);
     this.#dirty.add(directory.name);
     const renames = files.map((file) => [this.#lastNameOf(file.name), file.temporary, file.replacedStamp] as const);

@@ -52,7 +52,9 @@ export class Leases {
   /** What was last given to the disk, and what the disk has confirmed. */
   #written: readonly Hold[] = [];
   #stored: readonly Hold[] = [];
-  /** The holds of an order whose answer is outstanding. A task that starts meanwhile needs them too. */
+  /**
+   * The holds that the leader has sent and the guard has yet to confirm. A task that starts meanwhile needs them too.
+   */
   #offered: readonly Hold[] = [];
   #reply = noGuard;
   #shutdown: "none" | "stopping" | "saved" = "none";
@@ -61,7 +63,9 @@ export class Leases {
     this.#modules = modules;
   }
 
-  /** Whether the node holds or witnesses any lease, so that a leader must keep talking to it. */
+  /**
+   * Whether the node holds a lease, or witnesses one as another node's standby. A leader must then keep talking to it.
+   */
   get isActive(): boolean {
     return this.#holds.length > 0 || this.#reply.witnessed.length > 0;
   }
@@ -95,6 +99,7 @@ export class Leases {
 
   /** Never rejects. */
   async answer(order: LeaseOrder): Promise<LeaseReport> {
+    // During a shutdown of the host, `isSaved` says that the standbys have the last writes of the stopped tasks.
     if (order.isSaved && this.#stage === Shutdown.STOPPED) this.#shutdown = "saved";
     const reply = await this.#ask(order).catch(messageOf);
     const { nonce, holds, witnessed } = typeof reply === "string" ? noGuard : reply;

@@ -47,6 +47,10 @@ export interface TransferStepsModules
   readonly isBusy: (moveId: string) => boolean;
 }
 
+/**
+ * A watched copy is deleted when its disk runs low. `isOrphan`: an earlier daemon left it. `keepsRoom`: it is not
+ * deleted for lack of space. `kept`: the space that must stay free.
+ */
 interface WatchOptions {
   readonly isOrphan?: boolean;
   readonly keepsRoom?: boolean;
@@ -141,6 +145,7 @@ export class TransferSteps {
   async #hasLostStaging({ order, signal }: Step, error: unknown): Promise<boolean> {
     const text = messageOf(error);
     if (text.startsWith("ENOENT") && text.includes(`/${stagingName(order)}/`)) return true;
+    // The upload of a restore point reads a snapshot of a pool, and has no staging copy to lose.
     const readsPoint = order.step === TransferStep.UPLOAD && order.pointOf !== undefined;
     if (
       signal.aborted ||
@@ -293,6 +298,7 @@ export class TransferSteps {
       return isThere;
     };
     const hasFiles = await check();
+    // Without a snapshot, the request only asks whether the path exists.
     if (snapshotId === "") return { hasFiles };
     return this.#withScratchCopy(step, async (staging, own) => {
       await (step.order.pointOf === undefined || !this.pools ? this.#backups : this.pools).download(staging, own);
@@ -341,6 +347,7 @@ export class TransferSteps {
       refuseUnmovable(present);
       // A restore prepares its copy while the tasks still run.
       if (!order.isRestore) refuseRunning(present);
+      // This move may have put its copy in place already, for example under an earlier leader.
       const installed = order.isFresh ? undefined : await files.installed(present, order);
       if (installed) return { isInstalled: true, pass: installed.pass, idMapping: idMappingOf(present) };
     }

@@ -21,7 +21,9 @@ import {
 import { nameKey, specOf } from "../../../../store/index.ts";
 import type { Reach } from "./reach.ts";
 
-/** For a new service, network, secret or config. */
+/**
+ * Checks the name of a new service, network, secret or config. `reach` has the deployer's rights and the other stacks.
+ */
 export function requireOwnName(reach: Reach, kind: string, name: string, stack: string | undefined): void {
   const subject = `${kind} ${name}`;
   if (stack === undefined) {
@@ -94,6 +96,7 @@ function dnsConflict(reach: Reach, spec: ServiceSpec, networkId: string, name: N
   // Docker gives each service its name in the Compose file as an alias. Containers prefer their own stack's service.
   const isShortName = spec.annotations?.name.startsWith(`${stackOf(spec)}_${name.head}`);
   const named = specNamed(reach, service);
+  // The name of another stack's service is allowed only as such a short name, and only in the deployer's own network.
   if (named && !managesStack(reach.rights, stackOf(named)) && (isShared || !isShortName))
     return `which refers to the service ${service} outside your stacks`;
   // The rest of a pattern is the name of a node, an id or a number. So only its head can name a stack.

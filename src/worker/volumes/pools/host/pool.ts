@@ -44,6 +44,7 @@ export interface FormerMember {
   readonly keptUntilMs: number;
 }
 
+/** A *member* is a volume or a bind-mounted directory whose files are in the pool. */
 export interface StoredMember extends Omit<PoolMember, "pool"> {
   readonly phase: Phase;
   /** When the last pass into the pool began. A later change of the original directory is not in the pool. */
@@ -156,6 +157,7 @@ export class Pool {
   removeIfUnused(): Promise<string | void> {
     const remove = async (): Promise<void> => {
       if (this.#manifest === undefined || this.members.length + this.former.length > 0) return;
+      // The pool still has snapshots that it sent to a standby, or received as one.
       if (this.snapshots.hasIndex) return;
       if (existsSync(join(this.#directory, "pool.img"))) await this.#open();
       // The manifest alone must not decide that a pool has no files.
@@ -229,7 +231,10 @@ export class Pool {
     this.faults.delete("point");
   }
 
-  /** The snapshot gets its name only after `whileStill` has confirmed that nothing wrote meanwhile. */
+  /**
+   * Takes a restore point. The snapshot gets its name only after `whileStill` has confirmed that nothing wrote
+   * meanwhile.
+   */
   takePoint(cause: PointCause, whileStill: (take: () => Promise<void>) => Promise<void>): Promise<Point> {
     const take = async (): Promise<Point> => {
       await this.prepareSnapshot();
@@ -319,6 +324,9 @@ export class Pool {
     return sparePoints(await this.points(), ({ id }) => this.#read.includes(id));
   }
 
+  /**
+   * Frees space by deleting one restore point, or else the snapshots for a standby. False: nothing could be deleted.
+   */
   async #dropCheapest(onlySpare: boolean): Promise<boolean> {
     const candidates = await (onlySpare ? this.#sparePoints() : this.points());
     const point = cheapestPoint(candidates, ({ id }) => this.#read.includes(id));

@@ -73,6 +73,8 @@ export function start(command: Command, { signal, directories, usesSocket = fals
       ? ["ignore", "ignore", "pipe", "pipe", "pipe", "pipe"]
       : ["pipe", "pipe", "pipe", "ignore", "pipe", "pipe"],
   });
+  // With `directories`, the program runs in a sandbox, which writes to `readyFd` just before it starts the program.
+  // That tells a failure of the sandbox from one of the program.
   let hasRun = directories === undefined;
   child.stdio
     .at(readyFd)
