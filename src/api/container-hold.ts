@@ -25,11 +25,15 @@ export async function changeHold(
 ): Promise<ApiResponse> {
   const { node, clock } = modules;
   const setHold = async (isHeld: boolean) => node.setHold?.(containerId, isHeld, new AbortController().signal);
+  // A *hold* keeps the node from restarting the container, and `setHold` returns whether it changed anything. `stop`
+  // and `restart` set the hold, and then stop the container.
   if (action !== "start" && (await setHold(true))) {
     const stopped = await toEngine("stop");
     if (stopped.status >= 400) await setHold(false);
     if (stopped.status >= 400 || action === "stop") return stopped;
   }
+  // Without a hold to end, the engine gets the action as it is. Otherwise the node starts the container again, and the
+  // loop waits for that.
   if (action === "stop" || !(await setHold(false))) return toEngine(action);
   for (
     const endMs = clock.monotonic() + startWaitMs;

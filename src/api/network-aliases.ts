@@ -44,6 +44,7 @@ export class NetworkAliases {
   nameOf(text: string): string {
     const alias = this.get(text);
     if (alias) return withoutIdSuffix(alias.engineName ?? alias.id, alias.id);
+    // An engine's name may have the swarm's network ID as a suffix: `shop_default.ID`.
     const id = /\.([0-9a-z]{25})$/.exec(text)?.[1];
     return id !== undefined && this.all.some((each) => each.id === id) ? withoutIdSuffix(text, id) : text;
   }

@@ -46,7 +46,8 @@ export async function streamInput(call: Call, { input, close, execHere }: InputR
   if (refusal) return refusal;
   for await (const chunk of upload) {
     const end = offset + chunk.length;
-    // A request for each piece would cost the leader more than the bytes do. After a failure, one gets the reason.
+    // On the leader itself, the chunk goes straight to the exec, which is cheaper than a request. If that fails, the
+    // request below finds the reason.
     if (isLocal && (await writeHere(chunk, offset).catch(() => 0)) >= end) {
       offset = end;
       continue;

@@ -124,6 +124,7 @@ export class Member {
 
   /** Calls `onMoved` when this node is a swarm of one, and its host has a new address. */
   watchAddress(onMoved: () => void): void {
+    // Undefined: it cannot be told, because the node is leaving or has no session with a leader.
     const isAlone = (): boolean | undefined => {
       if (this.#isLeaving || !this.isConnected) return undefined;
       return this.manager?.caughtUpStore?.table("node").size === 1;
@@ -228,6 +229,7 @@ export class Member {
       AbortSignal.any([signal, AbortSignal.timeout(newAddressMs)]),
     );
     if (nodeId === undefined || nodeId === this.membership.nodeId) return false;
+    // The address stands in for a known manager's usual one if it can, and is otherwise dialled as a further manager.
     if (!this.#alternateAddresses.use(nodeId, addr)) connector.add(addr);
     await record.write();
     return true;

@@ -95,6 +95,7 @@ export class Reasons {
 
   #reasonFor(group: PendingGroup): string {
     const { classKey, maxReplicas } = group.needs;
+    // A limit of replicas per node depends on the service's own tasks, so other services cannot share that reason.
     const key = maxReplicas > 0 ? `${classKey} ${maxReplicas} ${group.serviceId}` : classKey;
     return this.#cache.getOrInsertComputed(key, () => explain(countRejections(this.#cluster.nodes.all(), group)));
   }

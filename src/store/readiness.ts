@@ -8,6 +8,7 @@ import type { View } from "./view.ts";
 
 /** `isSiteDown`: no other task serves the site, and a rollback would bring it back. */
 export function readinessOf(view: View, task: Task, isSiteDown = false): Readiness {
+  // Only if some of the task's ports are closed: the ports on which the last good revision received requests.
   const good = task.status?.container?.closedPorts && view.table("service").get(task.serviceId)?.lastGoodRevision;
   const provenPorts = good === undefined ? [] : routedPortsOf(revisionOf(view, task.serviceId, good).spec);
   const own = evaluateReadiness(task, { spec: taskSpecOf(view, task), provenPorts, isSiteDown });

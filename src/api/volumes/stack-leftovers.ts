@@ -12,7 +12,10 @@ export interface Leftover {
   readonly warning?: string;
 }
 
-/** `removed`: the names of the volumes that had the label. `whyKept`: see `keptForAdmin`. */
+/**
+ * Runs after the volumes with the stack's label were removed; `removed` has their names. A *copy* is a volume on one
+ * node, and a *set-aside* copy is a renamed one with earlier data. `whyKept` says why only an admin may delete a copy.
+ */
 export function leftoversOf(
   view: View,
   stack: string,
@@ -28,11 +31,13 @@ export function leftoversOf(
       const owner =
         view.table("volume").get(Name)?.stack ?? (isSetAside(copy) && view.table("backup").get(Name)?.stack);
       const isOwn = owner === stack || (removed.has(Name) && copy.Name !== Name);
-      // The removal by label has passed over it without a word.
+      // Only an admin may delete this copy. The removal by label skipped it silently, so it is listed here.
       if (whyKept(copy) && (isOwn || stackIn(Labels) === stack)) return { copy };
-      // The removal by label has reported what it could not remove.
+      // Skips another owner's volume, and one that is in use or moving. If it still has the label, the removal by
+      // label has already reported its failure.
       if (!isOwn || Services.length > 0 || Move || stackIn(Labels) === stack) return [];
-      // A volume that the file names in full may be older than the stack, and serve others.
+      // A volume without the stack's prefix, as from `name:` in the Compose file, may predate the stack and serve
+      // others. It stays, with a warning.
       const isMadeForIt = Name.startsWith(`${stack}_`) && stackIn(Labels) === undefined;
       if (isMadeForIt || Presence !== "present") return { copy };
       const warning = `${copy.Name} on ${copy.Node.Hostname} was not removed, because the stack may not have created it. 'skep volume rm ${shellQuote(copy.Name)}' removes it`;

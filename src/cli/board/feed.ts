@@ -79,6 +79,7 @@ export class BoardFeed {
       let waitMs = reconnectMs;
       const end = await this.#read().catch((error: unknown) => {
         if (isRefusal(error)) waitMs = refusedRetryMs;
+        // `atMs` is 0 until the first batch arrives. A failure before that is not retried, and makes `open` reject.
         if (this.#board.atMs === 0 || this.#signal.aborted) throw error;
         return error instanceof CliError ? error.message : `The connection was lost: ${messageOf(error)}.`;
       });
@@ -154,6 +155,7 @@ export class BoardFeed {
   async #readJournal(): Promise<BoardUpdate["journal"]> {
     const { client, io } = this.#modules;
     const last = this.#journal;
+    // A provisional event is one that the dashboard has derived itself, and for which a journal entry is due.
     const isAwaited = last.isAnswered && this.#board.events.some(({ isProvisional }) => isProvisional);
     if (!isAwaited && io.monotonic() < last.nextMs) return undefined;
     const answer = await readJournal(client, { tail: journalEntriesMax }, this.#signal).catch(() => undefined);

@@ -67,6 +67,7 @@ export async function deployStack(
 /** Only a node can tell that it has kept its own version of a file, and only once a task has started there. */
 async function requireDeliveredFiles(plan: ProjectPlan, request: DeployRequest, { client }: CommandContext) {
   const { command, until, flags } = request;
+  // Nothing is checked for a one-off task, a deploy that does not wait for its tasks, or flags that accept old files.
   if (command === "run" || until === "submitted" || flags["skip-unsent"] || flags["no-recreate"]) return;
   const specs = serviceOperations(plan).flatMap(({ role, spec }) => (role === "deploy" ? spec : []));
   const names = await servicesInConflict(specs, client);

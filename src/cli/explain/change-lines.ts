@@ -96,6 +96,7 @@ const mount: Formatter = (value) => {
   return options.length > 0 ? `${paths} (${options.join(",")})` : paths;
 };
 
+/** Shortens a digest to three digits: `nginx:1 (sha256:abc…)`. */
 function imageText(value: string): string {
   const [, digest] = /@(sha256:[0-9a-f]{3})[0-9a-f]{61}$/.exec(value) ?? [];
   const name = familiarImage(value);

@@ -54,6 +54,7 @@ export function parseBool(value: string): boolean {
   throw new Error(`strconv.ParseBool: parsing ${goQuote(value)}: invalid syntax`);
 }
 
+/** Go's integer literals: `0x1f`, `0b101`, `0o17` or `017`, and `15`. */
 const integer = /^(?:0[xX][0-9a-fA-F]+|0[bB][01]+|0[oO]?[0-7]*|[1-9]\d*)$/;
 
 /** Like strconv.ParseUint with base 0 (`0x10` is 16) or 10. */

@@ -11,7 +11,7 @@ export function parseTime(text: string, nowMs: number, timeOfDate = "00:00"): nu
   return ms === undefined ? timestampMs(text, timeOfDate) : nowMs - ms;
 }
 
-/** Go's durations have no days, so these come first. */
+/** Go's durations have no days, so a leading number of days is split off first: `1d12h` is a day plus `12h`. */
 function ageMs(text: string): number | undefined {
   const [, days = "0", rest = text] = /^(\d{1,5}(?:\.\d+)?)d(|\d.*)$/.exec(text) ?? [];
   const hasOnlyDays = rest === "" && text !== "";

@@ -29,5 +29,6 @@ function isDerKey(bytes: Buffer): boolean {
   const start = 2 + lengthBytes;
   if (tag !== 0x30 || lengthBytes > 3 || bytes.length < start + 32) return false;
   const length = lengthBytes > 0 ? bytes.readUIntBE(2, lengthBytes) : first;
+  // 0x30 above is the tag of a sequence, and 0x0201 begins an integer of one byte: the version.
   return start + length === bytes.length && bytes.readUInt16BE(start) === 0x0201;
 }

@@ -60,6 +60,7 @@ export function pinToDigest(spec: ServiceSpec, image: string, answer: Distributi
   const platforms = (answer.Platforms ?? [])
     .filter(({ os, architecture }) => isPlatform(os, architecture))
     .map(({ architecture, os }) => ({
+      // As in Docker's CLI, `arm` is left out, because engines report that architecture under names such as `armv7l`.
       ...(architecture.toLowerCase() === "arm" ? {} : { Architecture: architecture }),
       OS: os,
     }));

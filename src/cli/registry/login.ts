@@ -39,6 +39,7 @@ export function implicitLogins(io: Io): (image: string) => Promise<string | unde
 
 function registryOf(image: string): string {
   const [first = "", ...rest] = image.split("/");
+  // As in Docker, the first component is a host only if it has a dot, a port or a capital letter, or is `localhost`.
   return registryServer(rest.length > 0 && /[.:A-Z]|^localhost$/.test(first) ? first : "docker.io");
 }
 

@@ -186,6 +186,8 @@ async function convertServices(scope: Scope, leavesBridge: boolean): Promise<Rea
       service.ignore("provider services are not supported. Create the resource before you deploy the stack");
       continue;
     }
+    // The command has not read this service's env and label files. Accepting the keys keeps them from getting a
+    // warning.
     if (scope.withInputs?.has(key) === false) for (const each of ["env_file", "label_file"]) service.at(each).accept();
     const name = serviceNameOf(key, scope);
     // A swarm ignores the case of names.

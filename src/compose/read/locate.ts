@@ -7,6 +7,7 @@ import type { Lookup } from "./interpolate.ts";
 interface Location {
   readonly paths: readonly string[];
   readonly envFiles?: readonly string[] | undefined;
+  /** True: follows Docker Compose, which also searches the parent directories. Otherwise it follows `stack deploy`. */
   readonly findsProject?: boolean;
   readonly projectDirectory?: string | undefined;
 }

@@ -46,6 +46,7 @@ function stockService(merged: Tree, base: Tree, over: Tree): Tree {
     }
     if (joinedLists.has(key)) return joinLists(before, after);
     if (key === "environment") {
+      // A variable that the later file leaves empty keeps its earlier value.
       const kept = entriesOf(before).filter(([name]) => isEmpty(child(after, name)));
       return withKeys(value, Object.fromEntries(kept));
     }

@@ -210,6 +210,7 @@ export class ReversedFile {
     if (Type !== "volume" || source === "") return { source: path ? `./${path}` : source || undefined, ...keys };
     const { Name: driver, Options: driver_opts } = options?.DriverConfig ?? {};
     const isOmitted = this.#stack.Sources.some(({ Name, Content }) => Content === "omitted" && Name === source);
+    // A volume whose data is not in the archive is external if it has no labels, not even that of the stack.
     const isExternal = isOmitted && Object.keys(options?.Labels ?? {}).length === 0;
     const own = { driver, driver_opts, labels: ownLabels(options?.Labels) };
     return { source: this.#define("volumes", source, isExternal ? { external: true } : own), ...keys };
@@ -285,6 +286,7 @@ export class ReversedFile {
   #define(section: keyof ReversedFile["sections"], name: string, keys: Keys): string {
     const entries = this.sections[section];
     let key = name.replace(`${this.#stack.Name}_`, "").replace(/[^\w.-]+/g, "-");
+    // Two names may give the same key. The later one gets underscores until its key is free.
     while ((entries[key]?.["name"] ?? name) !== name) key += "_";
     entries[key] ??= { name, ...keys };
     return key;

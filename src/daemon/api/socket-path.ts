@@ -22,6 +22,7 @@ function socketPath(host: ListenAddress): string | undefined {
 /** Finds an inherited socket's path, which Node does not know. The kernel lists it, unless /proc is hidden. */
 function inheritedPath(fd: number): string | undefined {
   try {
+    // In a row of /proc/net/unix, the seventh column is the inode and the eighth is the path.
     const row = new RegExp(`^(?:\\S+ +){6}${fstatSync(fd).ino} (/.*)$`, "m");
     return row.exec(readFileSync("/proc/net/unix", "utf8"))?.[1];
   } catch {

@@ -83,6 +83,7 @@ export async function hasImage(api: EngineApi, image: string, signal: AbortSigna
   return (await ignoreNotFound(api.send("GET", path`/images/${lookupName(image)}/json`, imageRequest))) !== undefined;
 }
 
+/** Whether the tag names another image than the one from which the container was created. */
 export async function isRetagged(
   api: EngineApi,
   image: string,

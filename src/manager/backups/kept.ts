@@ -42,6 +42,8 @@ export class KeptBackups {
     return archives.follow(async ({ signal }) => {
       const target = this.#target();
       const known = [...store.table("backup").all()]
+        // A *generation* is a series of backups of the same data. An existing volume has old ones only after its first.
+        // `stateId` names the backups of the swarm's own state.
         .filter(({ id, generation }) => id !== stateId && generation > (isInSwarm(store, id) ? 1 : 0))
         .map(({ id }) => id);
       const kept: KeptGeneration[] = [];
@@ -65,7 +67,8 @@ export class KeptBackups {
   async #forget(id: string, generations: readonly number[], signal: AbortSignal): Promise<readonly KeptGeneration[]> {
     const { store, writer, log } = this.#modules;
     const target = this.#target();
-    // A restored swarm has the original's claim, and an older idea of its volumes.
+    // Backups are suspended in a restored swarm. It would pass for the original at the target, but its list of volumes
+    // is older, so it must delete nothing.
     if (target.settings.isSuspended)
       throw new SwarmError("FailedPrecondition", "backups are suspended: 'skep backup init' resumes them");
     await target.requireClaim(signal);
@@ -120,7 +123,10 @@ function isInSwarm(view: View, id: string): boolean {
   return view.table("volume").get(id) !== undefined;
 }
 
-/** A target without the state's repository is not the target, so that is no empty list. */
+/**
+ * A volume without a repository has no snapshots. But if the repository of the swarm's state is missing too, this is
+ * the wrong target, and the call fails.
+ */
 export function snapshotsOf(target: Target, id: string, signal: AbortSignal): Promise<readonly BackupSnapshot[]> {
   return target.restic.snapshots(target.repositoryOf(id), signal).catch(async (error: unknown) => {
     if (!isKind(error, "NotFound") || id === stateId) throw error;

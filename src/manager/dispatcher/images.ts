@@ -95,6 +95,7 @@ export async function findTagOnNodes(
     };
   };
   const nodes = answeringNodes(view);
+  // A service without containers has no nodes of its own to ask. If its image is pinned, all nodes are asked.
   const asksAll = isPinned && tasks.length === 0;
   const first = nodes.filter(({ id }) => asksAll || tasks.some(({ nodeId }) => nodeId === id));
   const tags = await Promise.all(first.map(ask));

@@ -104,6 +104,7 @@ export function restartingFromStatus(
 ): Presence {
   const limitMs = restartGraceMs + slackMsOf(periodMs);
   const leftMs = millis(status.since) + limitMs - now.wallMs;
+  // The node gets the rest of its time, but at least `graceMs` to find the new leader, and never more than the limit.
   const dueMs = now.ms + Math.min(limitMs, Math.max(graceMs, leftMs));
   return {
     kind: "restarting",

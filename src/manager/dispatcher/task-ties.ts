@@ -36,7 +36,8 @@ export function taskTies(view: View, task: Task, spec: ServiceSpec): Pick<TaskAs
     volumesFrom: volumeSources(view, task, spec),
   };
   if (ownerTaskId === "" && ties.awaitedSidecars.length + ties.volumesFrom.length === 0) return {};
-  // The owner checks the ports of its sites only when it starts, and they may belong to this sidecar.
+  // A sidecar that shares its owner's network may be the one that listens on the ports of the owner's HTTP routes. The
+  // owner checks those ports only when it starts, so a sidecar that starts later is told of them (`routed`).
   const owner = networkOwnerOf(view, task);
   const served = owner.id !== task.id && isReady(owner) ? taskSpecOf(view, owner) : undefined;
   if (!served?.sites) return { ties };

@@ -65,6 +65,8 @@ export const subjects: Readonly<Record<string, Subject>> = {
         const about = { ...aboutVolume(view, id), kind: "move", node: name(nodeId) } as const;
         return { ...about, action, severity, firstMs: writtenMs(volume), message: `Volume ${id} ${text}.` };
       };
+      // `from`, `moveId` and `to` are the last recorded state. First case: that move is over. Second case: the volume's
+      // *home*, the node with its data, has changed without a move.
       if (moveId !== "" && moveId !== move?.id) {
         if (home === to) yield event("moved", "ok", to, `moved from ${name(from)} to ${name(to)}`);
         else yield event("stopped", "warning", to, `did not move to ${name(to)}: the move failed or was cancelled`);

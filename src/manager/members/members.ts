@@ -120,6 +120,7 @@ function joinError({ nodeId, node, raftId, addr, level = 1 }: JoinCandidate, vie
   if (addr === "" || addr.startsWith(":")) {
     return new SwarmError("InvalidArgument", `invalid address "${addr}": other managers could not reach it`);
   }
+  // `level` is the newest format of the store that the joining node's version of Skep can read.
   if (level < oldestRunningLevel) return new SwarmError("FailedPrecondition", tooOldText);
   const isTooOld = levelTooLowError(view.cluster, level, `node ${nodeId}`);
   return isTooOld ?? raftIdError(nodeId, raftId, view) ?? memberLimitError(node, view) ?? moveError(node, addr);

@@ -58,6 +58,8 @@ export function advance(tx: Transaction, id: string, ages: StepAges, nowMs: numb
     const failedNodeIds = [...failedNodesOf(service), state.move.toNodeId].slice(-failedNodesMax);
     const change = {
       move: undefined,
+      // `isRequested`: a user has asked for this rebalance. That request ends with the first step that does not
+      // succeed.
       ...(state.isRequested && { isRequested: false, error: message }),
       ...(isFailure && { failedNodeIds, failedRevision: service.revision }),
     };
@@ -79,7 +81,10 @@ export function endRequest(tx: Transaction, id: string, nowMs: number): void {
   put(tx, service, { isRequested: false, error: blocker ? message : "" }, note, nowMs);
 }
 
-/** The service with a wait for a node, or without a wait. A warning stays while its failure counts. */
+/**
+ * Sets the service's note that the rebalancer waits for a node, or clears it if `message` is undefined. The warning
+ * about a failed move is not replaced while the service has the spec with which that move failed.
+ */
 export function withWait(service: Service, message: string | undefined, nowMs: number): Service {
   const isWarned = service.notes.some((note) => note.feature === feature && note.kind === "warning");
   if (isWarned && failedNodesOf(service).length > 0) return service;

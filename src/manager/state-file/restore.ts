@@ -136,6 +136,7 @@ export async function restoredSnapshot(
   // These write one row at a time, because a table may not fit in one transaction.
   await markHomesUnverified(store, writer);
   await forgetImageCopies(store, writer);
+  // `header.nodeId` is the manager that made the backup. Here, the restored manager has another node's ID.
   if (manager.nodeId !== header.nodeId) await removeLostManager(backup, writer, manager);
   await applyRevocations(store, writer, backup.revocations, manager);
   if (isDrill) await beginDrill(store, writer, manager.nowMs);

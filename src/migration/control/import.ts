@@ -80,6 +80,7 @@ function homesOf(view: View, { spec, homes }: ImportRequest): readonly SlotHome[
 function assignedPorts({ spec, ports }: ImportRequest): readonly PortConfig[] {
   const asked = ingressPortsOf(spec);
   const named = new Set(asked.map(portKey));
+  // Each port that the spec leaves unnumbered takes the number that Docker gave the same target, protocol and mode.
   const spare = ports.filter((port) => port.publishedPort > 0 && !named.has(portKey(port)));
   return asked.flatMap((port) => {
     const at = spare.findIndex(

@@ -21,7 +21,7 @@ export function loginAuthFor(logins: LoginTable, image: string): string | undefi
 /** Takes `HOST[:PORT][/PATH]`, also as a URL. The error does not quote the text, because a URL may contain a password. */
 export function loginId(text: string): string {
   const name = text.replace(/^https?:\/\/([^/]*)(\/v[12]\/?$)?/, "$1").replace(/\/$/, "");
-  // With two more components, every valid id is an image outside of Docker Hub's `library/`.
+  // The id is validated by parsing it as an image. `/a/b` is appended, so that the parser never inserts `library/`.
   const components = componentsOf(`${name.toLowerCase()}/a/b`).slice(0, -2);
   // A name without a host gains `docker.io`. It is refused, so that a typing error sends no password to Docker Hub.
   if (components.length === name.split("/").length) return components.join("/");

@@ -20,6 +20,7 @@ export function runsAtMostOnce(spec: ServiceSpec): boolean {
 export function isAttempt(task: Task): boolean {
   const state = stateOf(task);
   if (state === TaskState.SHUTDOWN) return Boolean(task.status?.container?.containerId);
+  // A task whose desired state is READY has been told not to start yet.
   return isTerminal(state) || (state >= TaskState.ASSIGNED && task.desiredState !== TaskState.READY);
 }
 

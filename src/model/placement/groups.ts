@@ -27,6 +27,7 @@ export interface ExpectedMember {
   readonly cpus: number;
   readonly memory: number;
   readonly constraints: readonly string[];
+  /** The kinds of host access that the node must allow. */
   readonly allowances: readonly string[];
   /** Such as "8080/tcp". Absent: none. */
   readonly hostPorts?: readonly string[];

@@ -104,6 +104,7 @@ function hostnameFor(
     last && hasDefaultHostname(last.spec)
       ? last.task.identity?.hostname || containerIdOf(last.task).slice(0, shortIdLength)
       : "";
+  // Without data, the hostname lasts only as long as the container. "" leaves it to the engine.
   if (writtenDataOf(spec).length === 0) return isRestart ? previous : "";
   return previous || keptHostname || derivedHostnameOf(replicaNameOf(next));
 }

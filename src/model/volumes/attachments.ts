@@ -37,6 +37,7 @@ export class AttachmentReader {
   get text(): string | undefined {
     const start = Buffer.concat(this.#chunks);
     let text = "";
+    // In a tar header, byte 156 is the type (`g`: a global pax header), and bytes 124 to 135 are the size in octal.
     for (let at = 0; start.toString("latin1", at + 156, at + 157) === "g";) {
       const size = Number.parseInt(start.toString("latin1", at + 124, at + 136), 8);
       const end = at + tarBlockBytes + size;

@@ -91,7 +91,10 @@ export interface LocalData {
   /** True: no other slot of the service names it. */
   readonly isOwn: boolean;
   readonly isWritten: boolean;
-  /** True: it gets a home, because only this slot writes it, or because the service keeps its replicas together. */
+  /**
+   * True: it gets a *home*, the one node on which its tasks run. That is because only this slot writes it, or because
+   * the service keeps its replicas together.
+   */
   readonly isOnlyCopy: boolean;
   /** The directory that the engine creates if a node lacks it, or that the volume's options bind. */
   readonly directory: string | undefined;
@@ -110,6 +113,7 @@ export function localDataOf(
   const found = new Map<string, LocalData>();
   for (const { id, mount, place, scope } of dataUsesOf(spec, serviceId, slot)) {
     if (place !== "local" || scope === "node" || scope === "task") continue;
+    // `scope` says who shares the name. `slot`: only this replica has it, as with `data-{{.Task.Slot}}`.
     const isOwn = scope === "slot";
     const isCreatedOnNode = mount.type === MountType.VOLUME || mount.bind?.createMountpoint === true;
     const isWritten = !mount.readOnly || (found.get(id)?.isWritten ?? false);

@@ -128,6 +128,7 @@ export function validateLeftData(
     // In a rollback it does not help a service that another one still mounts its data.
     const viewers = change.cause === "rollback" && isSuccessor ? successors : [...change.after, ...change.staying];
     const isStillSeen = viewers.some(covers);
+    // Without a swap, there is no finding if a service still mounts the data or a parent, or if its writer is gone.
     if (swap === undefined && (isStillSeen || !data.writer)) return [];
     // Another service of the file goes on with the data, so the user has not lost sight of it.
     const isNamed = change.after.some((spec) => writtenDataOf(spec).some(({ id }) => id === data.id));

@@ -137,6 +137,8 @@ export class Snapshotter {
     const { laggingEntriesMax, keptBytesMax } = this.#options;
     const trailingEntries = this.#options.snapshots()?.trailing || this.#options.trailingEntries;
     const trailing = index - trailingEntries;
+    // The last `trailingEntries` stay, and up to `laggingEntriesMax` more if a follower still needs them. The byte
+    // limit overrides both.
     const needed = Math.min(trailing, Math.max(core.neededFrom(trailing - laggingEntriesMax) - 1, 0));
     return Math.max(needed, lastIndexOverBudget(core.entriesFrom(0), index, keptBytesMax));
   }

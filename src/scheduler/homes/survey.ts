@@ -64,7 +64,8 @@ export class Survey {
   answersOf(id: string, measure: boolean): Answers {
     const nowMs = this.#modules.clock.monotonic();
     let lookup = this.#lookups.get(id);
-    // A task that is removed while it waits leaves its lookup open, and no node is asked twice.
+    // A task that is removed while it waits leaves its lookup open. A lookup never refreshes an answer, so one that
+    // nobody has read for a while has old answers, and is replaced.
     if (lookup && nowMs - lookup.readAtMs > cacheTtlMs) lookup = undefined;
     if (lookup === undefined || (measure && !lookup.measure)) {
       const times = { sinceMs: nowMs, readAtMs: nowMs, untilMs: nowMs + lookupMaxMs };

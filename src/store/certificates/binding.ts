@@ -18,9 +18,13 @@ export function accountBindingOf(view: View, spec = view.cluster?.spec): Account
   return id && key ? { id, key: Buffer.from(key, "base64url") } : undefined;
 }
 
+/** `KEY-ID:HMAC-KEY`, with the key in base64. White space may take the place of the colon. */
 const bindingPattern = /^([\w.@+/-]{1,256}={0,2})[\s:]{1,16}([\w+/-]{16,2048}={0,2})$/;
 
-/** Call it after each change of the spec or of a secret's version. No error quotes a value, which may be the key. */
+/**
+ * Call it after each change of the spec or of a secret's version. With `only`, the check is skipped unless the binding
+ * uses the secret of that name. No error quotes a value, which may be the key.
+ */
 export function checkAccountBinding(view: View, spec: ClusterSpec | undefined, only?: string): void {
   const name = spec?.acme?.eabSecret;
   if (!name || (only ?? name) !== name || accountBindingOf(view, spec)) return;

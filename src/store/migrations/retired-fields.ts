@@ -21,6 +21,7 @@ export function takeRetired<Row extends Message, Retired extends Message>(
 ): { readonly row: Row; readonly retired: Retired } | undefined {
   if (stored._unknownFields === undefined) return undefined;
   const bytes = rows.encode(stored).finish();
+  // To the message of the retired fields, all other fields are unknown. So its unknown fields are the row without them.
   const retired = fields.decode(bytes);
   const rest = fields.encode({ ...fields.create(), _unknownFields: retired._unknownFields }).finish();
   return rest.length === bytes.length ? undefined : { row: rows.decode(rest), retired };

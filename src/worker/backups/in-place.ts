@@ -71,7 +71,8 @@ export class InPlaceBackup {
     for (let pass = 1, pauses = 0; pass <= passesMax && pauses < pausesMax; pass++) {
       const { isStill, readMs } = await this.#livePass();
       if (isStill) return { drafts: this.#parents };
-      // The first pass reads the most, so only a later pass tells the length of the pause.
+      // The writers are paused only after a live pass that was short enough for a pause. The first pass reads the most,
+      // so it says less about the length of the pause, and must stay within a quarter of the limit.
       if (readMs >= (pass === 1 ? pauseMsMax / 4 : pauseMsMax)) continue;
       try {
         pauses += 1;

@@ -1,5 +1,6 @@
-// Keeps the sockets of tasks beside their secrets. Every user of a container may use its socket. Other users of the
-// host cannot, because only the daemon's user can enter the common directory.
+// Serves Skep's API to single tasks, each on a Unix socket of its own. The sockets are kept in memory, beside the
+// tasks' secrets. Every user of a container may use its socket. Other users of the host cannot, because only the
+// daemon's user can enter the common directory.
 
 import { once } from "node:events";
 import { chmod, readdir, rm } from "node:fs/promises";

@@ -6,7 +6,7 @@
 // 2. A user's tag makes a new project run that image without asking the registry. Skep's tag must not, so the ledger
 //    records it, on disk, before the engine has it.
 // 3. Once a task has run the tag without a digest, the tag counts as the user's. Moving it would change that service.
-// 4. So it does once the user has pulled it. If the image was up to date, only the engine's event shows that.
+// 4. The same holds once the user has pulled the tag. If the image was up to date, only the engine's event shows that.
 
 import { type Clock, familiarImage, isStoredImage, type Log, messageOf, parseImage, sleep } from "../../base/index.ts";
 import type { ImageStore } from "../../engine/index.ts";
@@ -113,6 +113,7 @@ export class ImageTags {
     await this.#loaded;
     const [id, tagged] = await Promise.all([images.idOf(image, signal), images.idOf(tag, signal)]);
     if (id === undefined || id === tagged) return;
+    // The tag is the user's, so it stays (rule 1). Otherwise the ledger is saved before the tag is set (rule 2).
     if (tagged !== undefined && !this.#ledger.idsTagged(tag).includes(tagged)) return;
     if (!this.#ledger.noteTag(id, tag) || !(await this.#ledger.save())) return;
     await images.tag(id, tag, signal);

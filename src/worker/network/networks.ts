@@ -133,6 +133,8 @@ export class Networks {
   }
 
   get ability(): OverlayAbility {
+    // `missing` says what the host lacks, and is "" if overlay networks work. `readable` lists the peers that get
+    // unencrypted traffic.
     const hosts = this.#ability.missing === "" ? this.#paths.readable : [];
     // A leader that gets no list hides the clients' addresses. @compat 0.10
     const legacyBridges = { networkIds: [] };
@@ -493,7 +495,7 @@ export class Networks {
       changed: () => {
         this.#paths.invalidate();
         this.#names.changed();
-        // The cause may be in this node's own kernel, so the round is a sweep.
+        // The cause may be in this node's own kernel, so the next round checks the kernel's whole state again.
         this.#reconciler.invalidate();
       },
     });

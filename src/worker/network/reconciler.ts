@@ -297,8 +297,9 @@ export class Reconciler {
   async #program(kernel: Kernel, areBridgesChanging = false): Promise<void> {
     const { generation } = this.progress;
     await this.#modules.ports?.current();
+    // While the engine changes bridges, the kernel is left alone if the tables as last read are already right.
     if (areBridgesChanging) {
-      // A read starts about 15 programs, so one that is due waits for the end of the round.
+      // Reading them again starts about 15 programs, so even a read that is due waits for the end of the round.
       if (this.#tables.matches((have) => this.#wanted(have))) return this.progress.record("programmed", generation);
       this.#tables.forget();
     }

@@ -78,6 +78,7 @@ export class LimitWatch {
     all = 0,
   ): Promise<ReachedLimit | undefined> {
     if (requestsMax === undefined) return undefined;
+    // HAProxy's statistics are CSV. `scur` is the present number of connections, and `smax` their peak.
     const [head = [], row = []] = (await ask("show stat sites 1 -1")).split("\n").map((line) => line.split(","));
     if (all >= connectionsMax || ["scur", "smax"].some((name) => Number(row[head.indexOf(name)]) >= connectionsMax)) {
       // This resets only the peaks.

@@ -16,6 +16,7 @@ export const hostPortsStep: MakeTaskStep = (task, modules) => {
       await publishPorts?.(task.name, task.waits);
     },
     async afterStart(signal) {
+      // 0 lets the engine choose the port. Its number is known only after the start, so the firewall is updated again.
       if (guardPorts && ports.some(({ publishedPort }) => publishedPort === 0)) {
         await task.container.inspect(signal);
         const { observed } = task.container;

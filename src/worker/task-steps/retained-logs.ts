@@ -24,8 +24,8 @@ export const retainedLogsStep: MakeTaskStep = (task, { retainedLogs, neighbours,
     follow(signal) {
       const { state, container } = task.status;
       const { observed } = task.container;
-      // With 0, the log's size cannot show whether it has rotated. So the time of its first line is stored while it
-      // runs.
+      // `fullLogBytes` is the size below which a log has lost no lines to rotation. With 0, any log may have lost some,
+      // so the time of its first line is stored while the container runs.
       if ("id" in observed && observed.fullLogBytes === 0 && isRunning(observed))
         watch ??= copier.started(endedTask(observed.id), observed, signal).finally(() => (watch = undefined));
       if (isQueued || !isTerminal(state) || state === TaskState.REJECTED || !container?.containerId) return undefined;

@@ -31,7 +31,8 @@ export async function planAdoption(task: LocalTask, config: CreateContainer, mod
     deepEqual(holder?.assignment.assignedGeneric, task.assignment.assignedGeneric);
   if (!fits) return false;
   if (config.NetworkingConfig && !(await hasFirstNetwork(container, task, modules))) return false;
-  // A restart is how users deploy a local tag that they have rebuilt. A crash or a reboot must not lose the files for it.
+  // Users restart a service to deploy a local tag that they have rebuilt, so a requested restart gets a new container
+  // if the tag has moved. After a crash or a reboot, the container and its files are kept even then.
   const isRequested = holder?.assignment.spec?.forceUpdate !== task.assignment.spec?.forceUpdate;
   const mayWantNewImage = isRequested && !config.Image.includes("@");
   if (mayWantNewImage && (await modules.engine.isRetagged?.(config.Image, containerId, task.calls))) return false;

@@ -197,6 +197,7 @@ export class TaskRun {
   /** Handles a failed step. True when nothing is left to try: the task got a status, or it must stop anyway. */
   #handleError({ kind }: Step, error: unknown): boolean {
     const { task } = this;
+    // The step was cancelled on purpose: `waits` and `calls` are the task's own abort signals.
     if (error === task.waits.reason || error === task.calls.reason) {
       task.container.invalidate();
       return true;

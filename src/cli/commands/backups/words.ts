@@ -20,6 +20,7 @@ export function unconfirmedText(
   const cause = Loss ?? "the volume was replaced, emptied or rolled back";
   const restore = `'skep backup restore ${shellQuote(name)}' to recover the earlier data`;
   const accept = `'skep backup run --accept ${shellQuote(name)}' if the new data is correct`;
+  // After a change of the image, an upgrade has probably replaced the files on purpose, so `accept` comes first.
   const [first, second] = NewImage ? [accept, restore] : [restore, accept];
   return `${cause}, so a restore still uses the backup from before that change. Run ${first}, or ${second}`;
 }

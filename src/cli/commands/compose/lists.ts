@@ -159,6 +159,7 @@ function containerStateOf({ task, earlier: [previous] }: Container, node: Node |
   const hasEnded = stateProgress(State) > 1;
   if (hasEnded) return "exited";
   if (node?.Status.State === "down") return "unknown";
+  // Skep restarts by creating a new task, so one that follows a failed task is shown as restarting.
   if (!isRunning(task)) return previous?.Status.State === "failed" ? "restarting" : "created";
   if (Err === pausedError) return "paused";
   return Err === manualStopError ? "exited" : "running";

@@ -16,7 +16,8 @@ export async function checkArchive(archive: Bytes, volume: string, consent: Cons
   if (refusal) throw new CliError(refusal);
   const doubt = head && archiveDoubt(head, volume);
   if (doubt === undefined) return whole;
-  // A script may fill one volume from another volume's backup, because the previous data is set aside.
+  // A script, which has no terminal, only gets a warning if it restores another volume's backup. That is safe, because
+  // the restore keeps the previous data under another name.
   const hasTerminal = consent === "ask" ? io.stdin.isTerminal : io.stderr.isTerminal;
   if (consent === "given" || (!hasTerminal && head?.content === "files")) warn([doubt], io);
   else if (consent === "none" || !(await confirm(`WARNING: ${doubt}.\nReplace the data of ${volume} with it?`, io)))

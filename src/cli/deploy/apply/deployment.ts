@@ -84,6 +84,7 @@ const startWaitMaxMs = 10_000;
 const uncheckedStartMs = 2_000;
 const interruptedCode = 130;
 
+/** False for a service that is to stay stopped, or that only serves a one-off task. */
 const isAwaited = ({ goal = "running" }: DeployedChange): boolean => goal === "running";
 
 /** Another user has stopped the stack. */

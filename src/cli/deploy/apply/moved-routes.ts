@@ -9,6 +9,7 @@ type Change = Pick<DeployedChange, "name" | "spec" | "present" | "dependencies" 
 export function routeSuccessors(changes: readonly Change[]): ReadonlyMap<string, readonly string[]> {
   const successors = new Map<string, readonly string[]>();
   const byName = new Map(changes.map((change) => [change.name, change]));
+  // Whether `name` is `goal`, or waits for it directly or through other services.
   const awaits = (name: string, goal: string): boolean => {
     const reached = new Set([name]);
     for (const each of reached) {

@@ -47,7 +47,8 @@ export async function applyStart(plan: StartPlan, request: StartRequest, context
   );
   if (plan.operations.length > 0 || (request.command === "stack" && plan.failures.length === 0))
     await run(plan.operations);
-  // Services that have left the file but share its data start last and alone, so that the leader can refuse each.
+  // An orphan is no longer in the Compose file, but writes the same data as a service that is. It may be that service
+  // under its former name, so each starts last and alone, and the leader can refuse it.
   for (const orphan of plan.orphans) {
     try {
       await changeStack("start", stack, [orphan.name], context);

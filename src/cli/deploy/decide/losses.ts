@@ -10,6 +10,7 @@ import { type Trial } from "./draft.ts";
 export function capacityLossError(services: readonly Trial[], removed: readonly Service[]): string | undefined {
   const pruned = removed.filter((service) => runningCount(service) > 0);
   const losses = services.flatMap((change) => {
+    // `mayFitLater`: another change of this deploy may give the service's tasks a node.
     const loss = change.mayFitLater ? undefined : serviceLoss(change, pruned);
     return loss === undefined ? [] : [`${change.origin}: ${loss}`, ...helpLines(change.plan.WouldHelp)];
   });
@@ -29,7 +30,8 @@ function serviceLoss({ action, name, present, spec, plan }: Trial, pruned: reado
   const leaving = action === "replace" && present && runningCount(present) > 0 ? [present, ...pruned] : pruned;
   if (plan.Unplaced === 0) return undefined;
   if (action !== "update") {
-    // A service with a new key replaces a service that --prune removes.
+    // The service is created, perhaps as the renamed successor of one that the deploy removes. That is a loss if
+    // running services are removed, and none of the new tasks finds a node.
     const isLoss = leaving.length > 0 && plan.Unplaced === After;
     return isLoss ? `the deploy would remove ${leaving.map(objectName).join(", ")}, but ${unplaced}` : undefined;
   }
@@ -37,6 +39,7 @@ function serviceLoss({ action, name, present, spec, plan }: Trial, pruned: reado
   const stops = plan.Rollout?.Order === "stop-first" || (Removed > 0 && !spec.Mode.Replicated);
   if (After - plan.Unplaced >= Math.min(Running, After)) return undefined;
   if (stops) return `the deploy would stop running tasks, but ${unplaced}`;
+  // Skep's default order is start-first, but it stops an old task first if no node has capacity for both.
   return plan.Rollout?.IsDefaultOrder ? `the deploy would replace running tasks, but ${unplaced}` : undefined;
 }
 

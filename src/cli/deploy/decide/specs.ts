@@ -111,7 +111,7 @@ export function keepEquivalentValues(spec: ServiceSpec, present: ServiceSpec, is
   const kept = withTemplate(withContainer(isRunning ? keepExpectedMembers(spec, present) : spec, { Mounts }), {
     ForceUpdate: present.TaskTemplate.ForceUpdate,
   });
-  // A stored spec may also have `unknown/unknown`, as Docker's do.
+  // A stored spec may also list the platform `unknown/unknown`, as Docker's do. If only that differs, its list is kept.
   const { Placement } = spec.TaskTemplate;
   const Platforms = present.TaskTemplate.Placement?.Platforms;
   const isSame = Platforms && platformsKey(present) === platformsKey(spec);

@@ -117,6 +117,7 @@ function orphansWithData(chosen: readonly Service[], { members, declared }: Proj
   const orphans = chosen.filter(
     (each) => each.Stopped && !isDeclared(each) && !isJob(each.Spec) && dataOf(each).some((id) => used.has(id)),
   );
+  // If all chosen services are orphans, there is nothing to start before them, so they start in the usual way.
   return orphans.length < chosen.length ? orphans : [];
 }
 

@@ -68,6 +68,8 @@ export class ImageSources {
       const answer = mayAskRegistry ? await queryRegistry(image, undefined, client) : undefined;
       if (answer)
         return answer instanceof CliError && ["login", "unknown"].includes(registryFaultOf(image, answer.message));
+      // The registry may not be asked. So the token is assumed to be needed, unless the swarm has a login for the
+      // image.
       const logins = await client.get<readonly RegistryLogin[]>("/skep/v1/registries").catch(ignoreCliError);
       const { domain, path } = parseImage(image) ?? {};
       return !logins?.some(({ Registry }) => `${domain}/${path}/`.startsWith(`${Registry}/`));

@@ -58,6 +58,7 @@ async function payloadChange(
     Revoked: isRevoked,
   } = await rotate(payload, client, { dryRun: true });
   const { Labels } = present.Spec;
+  // A secret or config that is not this stack's may be used if its content is the same, but is never changed.
   if (Labels?.[stackLabel] !== stack) {
     if (!Changed) return undefined;
     throw new CliError(

@@ -40,6 +40,7 @@ export class RestoreOrders {
     request: SnapshotRestoreRequest,
     snapshots: readonly BackupSnapshot[],
   ): Promise<Omit<RestoreOrder, "moveId">> {
+    // `as`: the name under which the data is restored, if it is not the original one.
     const { volume, as = volume, isHomeOff } = request;
     const { snapshot, node, json } = await this.#modules.planner.plan(request, snapshots);
     if (node === undefined) throw dumpRefusal(volume);

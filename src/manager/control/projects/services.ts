@@ -79,6 +79,7 @@ export function recordSpec(tx: Transaction, change: SpecChange, nowMs: number): 
     // `compose run` may create a service without replicas, only to own its task. Its project files are not recorded as
     // deployed, or an older task with the same version would take them for its own.
     if (lock?.isRun && replicasOf(after) === 0) return project;
+    // Records which version of the project files each bind-mounted path has. Only the paths that changed count.
     const old = syncedFilesOf(before);
     const sent = [...syncedFilesOf(after)].filter(([path, version]) => old.get(path) !== version);
     return isRollback

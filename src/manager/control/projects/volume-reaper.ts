@@ -27,6 +27,7 @@ export class ExternalVolumeReaper extends LeaderLoop<LoopModules & { readonly vo
     // A name that is in use now may get its volume after the node has answered.
     const unused = long.map((project) => [project.id, unusedIn(store, project)] as const);
     const answers = unused.some(([, names]) => names.size > 0) ? await volumes.list({}) : [];
+    // No name is forgotten unless every node has answered.
     if (answers.length === 0 || answers.some(({ unanswered }) => unanswered)) return periodMs;
     const copies = answers.flatMap(({ copies = [] }) => copies);
     const present = new Set(copies.flatMap(({ name }) => [name, parseCopyName(name)?.volume ?? name]));

@@ -45,7 +45,8 @@ function rejectRerun(stack: Stack, run: number, superseded: string, wouldSkip: b
   // No error is needed if the stack is gone, or already runs this job's release.
   if (stack.services.size === 0 || (own?.result === "converged" && stack.matches(own))) return;
   // If even the oldest stored deploy is from a later run, this job is too old to be merely late, so it is a rerun whose
-  // release has left the history. Any other job without a release of its own is just late, and is not rejected here.
+  // release has left the history. (The history has been trimmed if release 1 is gone.) Any other job without a release
+  // of its own is just late, and is not rejected here.
   const isBeforeHistory = !stack.release(1) && run < (deploys.at(-1)?.origin?.auto ?? 0);
   if (!own && !(isBeforeHistory && wouldSkip)) return;
   const fix =

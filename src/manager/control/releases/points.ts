@@ -1,6 +1,6 @@
-// Decides which restore points a rollback restores. Pure.
+// Decides which *restore points*, copies of volumes that were saved just before a deploy, a rollback restores. Pure.
 //
-// The data of a release is in the first later point. For example:
+// A release's data is therefore in the first point that a later release has saved. For example:
 //
 // 1. Release 1 has `db` with the volume `rows`, and `app` with `uploads`.
 // 2. Release 2 has a new image of `db`, and saves `rows` first.
@@ -66,6 +66,7 @@ export function planData(stack: Stack, target: Release, except: readonly string[
     if (error !== undefined)
       throw refusal(`${dataName(volume)} was not saved before release ${release.number}: ${error}`);
     const between = stack.releases.filter(({ number }) => number > target.number && number < release.number);
+    // A release in between has left the history. It may have had an earlier point, so this one may have later data.
     if (between.length < release.number - target.number - 1)
       throw refusal("the releases after it are no longer stored");
   }

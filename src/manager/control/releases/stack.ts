@@ -168,10 +168,12 @@ export class Stack {
   /** The last good release if anything came after it, and otherwise the good release before it. */
   get rollbackTarget(): Release | undefined {
     const [newest] = this.releases;
+    // A rollback is under way, so another one has the same target.
     if (newest?.rollbackTo && newest.result === "deploying") return this.release(newest.rollbackTo);
     const mayBeGood = newest?.result === "converged" || newest?.result === "deploying" || newest?.awaitsStart;
     // A later deploy failed before its first change. There is nothing to undo, so the stack stays at this release.
     if (newest?.precedesRefusal && mayBeGood) return newest;
+    // The newest release has not converged, or a user has changed the services since.
     if (!newest || newest !== this.lastGood || !this.matches(newest)) return this.lastGood;
     let target = this.release(newest.previous);
     // A rollback never brings back a rotated secret, so a release that differs only in that would change nothing.

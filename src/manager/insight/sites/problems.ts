@@ -24,11 +24,12 @@ export const siteKinds = {
     about:
       "The last requests to a site, or most of its recent requests, got a 5xx or no response. With [early warnings](warnings.md), also far more of them than usual.",
     find(facts, swarm) {
-      // The counts are those of the whole service.
+      // Errors are counted for the whole service, so the first of its routes stands for all.
       const [fault] = siteFindings(facts, swarm, ["answers", "errors"]);
       const { service } = facts;
       const early = service.errorWarning && errorWarningReport(service, evaluatorOf(swarm).routesOf(service)[0], swarm);
-      // A share that crosses the half, in either direction, stays one problem.
+      // `early` reports more errors than usual, and `fault` that the last or most requests failed. They are merged, so
+      // that an error rate that moves around 50% stays one problem.
       return early && fault
         ? { ...early, severity: fault.severity, message: `${fault.message} ${early.message}` }
         : (early ?? fault);
@@ -49,6 +50,7 @@ export const siteKinds = {
       const severity = running === 0 ? "failure" : "warning";
       const closed = closedRouteOf(view, service, nowMs);
       const start = dataStartOf(view, service, nowMs);
+      // `start` is a task that has been starting for a long time, and may be migrating its data. It has its own text.
       if (start?.isOverdue && start.isClosed && !closed?.isOverdue)
         return { severity, message: start.text, remedies: start.remedies, sinceMs: start.sinceMs };
       if (!closed?.isOverdue) return undefined;

@@ -1,4 +1,4 @@
-// Lets a plan ask the nodes what the mover would ask them. Only a plan that moves data does.
+// Lets a plan (a dry run) ask the nodes what a real move of a volume would ask them, such as their free space.
 
 import type { PlannedData } from "../../../docker/index.ts";
 import type { NodeVolumes } from "../../../model/index.ts";
@@ -7,6 +7,9 @@ import { askForMoves, groupToMove, type MoveFacts, noFacts } from "../../volumes
 
 export type AskedNodes = Pick<NodeVolumes, "list"> | undefined;
 
+/**
+ * Plans once without the nodes. Only if that plan would copy data does it ask them, and plan again with their answers.
+ */
 export async function withMoveFacts<T>(
   view: View,
   nodes: AskedNodes,

@@ -17,9 +17,12 @@ const startWaitMs = 10_000;
 export function correctWaitingTask(context: ServiceContext, task: Task, slot: readonly Task[]): Decision {
   if (!isScheduled(context.service) || task.revision === context.service.revision) return { step: [] };
   const state = stateOf(task);
-  // The scheduler also reads the service's labels, which make no task dirty.
+  // A task that has a node stays unless the update changes its container (it is *dirty*). One without a node is always
+  // replaced, because the scheduler also reads the service's labels.
   if (state >= TaskState.ASSIGNED && !isTaskDirty(context, task)) return { step: [] };
+  // The task cannot have started its program, so it is removed, and does not count as an attempt.
   if (!isAttempt(task)) return { step: replaceAtOnce(context, "update", task, slot, removeStep(task)) };
+  // The program may be running already, or the node cannot tell.
   if (state > TaskState.PREPARING || isUnreachable(context, task)) return { step: [] };
   const requeueAfterMs = context.waitLeftMs(task, startWaitMs);
   return requeueAfterMs > 0 ? { step: [], requeueAfterMs } : { step: replaceAtOnce(context, "update", task, slot) };

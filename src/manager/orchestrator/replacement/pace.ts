@@ -54,6 +54,7 @@ export function pace(context: ServiceContext, slots: readonly Slot[], returnMs: 
     if (replacementOf(task)?.cause === "outage" && !isOver(createdAtMs(task), doublingMs)) recent += 1;
     else settled += 1;
   }
+  // Right after a node has returned, others may follow, so a task waits until its outage is `pausedMaxMs` old.
   const waitMs = isOver(returnMs, returnPauseMs) ? deferralMs : pausedMaxMs;
   const due = deferred.filter((slot) => isOver(millis(deferredIn(slot)?.outage?.startedAt), waitMs));
   const next = settled + recent === 0 ? deferred.slice(0, 1) : due.slice(0, Math.max(0, settled - recent));

@@ -1,4 +1,5 @@
-// The steps of one move: prepare the target, copy while the tasks run, stop them, copy the rest, and change the home.
+// The steps of moving volumes to another node: prepare the target, copy while the tasks run, stop them, copy the rest,
+// and record the target as the *home*, the node that has the data.
 
 import { childController, isKind, messageOf, SwarmError, sleep, wallTime } from "../../../base/index.ts";
 import { NodeState } from "../../../gen/skep/v1/objects.ts";
@@ -201,7 +202,7 @@ export class Move {
         throw new SwarmError("Unavailable", `node ${nodeNameById(store, silent)} did not list its directories`);
       return responses;
     });
-    // The staging copy already takes some of the space, so each pass checks that itself.
+    // The target's free space is ignored here, because a partial copy already takes some. Each pass checks it itself.
     const answer = facts.get(target.id);
     if (answer?.copies) facts.set(target.id, { ...answer, freeBytes: undefined });
     // A target that has not listed its volumes may have any of them. It lists its set-aside copies after the move.
@@ -268,6 +269,8 @@ export class Move {
       if (isFinal) this.#installed.add(volume);
     }
     if (!isFinal || standby === undefined) return;
+    // The target already gets snapshots of these volumes (a *standby*), so it switches to those instead of copying
+    // files.
     this.#promoted = await this.#retrying((signal) => switchToStandby(standby, this.id, this.#modules, signal));
     for (const volume of standby.volumes) this.#installed.add(volume);
   }

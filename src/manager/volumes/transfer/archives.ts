@@ -218,6 +218,7 @@ export class Archives implements VolumeArchives {
   /** Undefined: the request names no node, and the volume has no home in the swarm. */
   #nodeOf({ volume, nodeId, isNew }: ArchiveRequest): string | undefined {
     const { store } = this.#modules;
+    // A *home* is the node that has the data. A directory needs one, unless it is restored before its first deploy.
     const mayLackHome = !isBindDirectory(volume) || (isNew && isDirectoryPath(volume) && isDataSource(volume));
     if (!mayLackHome && !store.table("volume").get(volume))
       throw new SwarmError("InvalidArgument", `${volume} is a bind mount without a home`);

@@ -122,7 +122,10 @@ export class GroupRestore {
     downloads.signal.throwIfAborted();
   }
 
-  /** Lists the node's copies as stale and without writes, so that an interrupted restore can be repeated. */
+  /**
+   * Records in advance that the node has a copy of each volume, and that this copy has no writes worth keeping. So an
+   * interrupted restore can be repeated. A node that is already the volume's *home*, where its data lives, is skipped.
+   */
   #expectCopies(tx: Transaction): void {
     for (const { volume, nodeId } of this.#members.map(({ order }) => order)) {
       const row = tx.table("volume").get(volume);

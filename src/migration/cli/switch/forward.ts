@@ -56,6 +56,7 @@ export function nextStepForward(view: GroupView): Step {
 function refuseChanges({ services }: GroupView): Step | undefined {
   for (const { record, docker } of services) {
     if (docker === undefined) return { kind: "fail", why: `${record.name} was removed in Docker during the migration` };
+    // The migration itself changes the spec when it parks a service, or gives it back to Docker.
     if (isParked(docker.Spec) || isReturning(docker.Spec) || differences(record.spec, docker.Spec).length === 0)
       continue;
     return { kind: "fail", why: `${record.name} was changed in Docker during the migration` };
@@ -82,7 +83,10 @@ function refuseRescheduled({ services }: GroupView): Step | undefined {
   return undefined;
 }
 
-/** Everything that costs the users of the group nothing. */
+/**
+ * The steps that cause no downtime. In the text of a `wait`, `%` stands for the names of the services. `firstOpen`
+ * picks the first step that is needed and that this command has not finished.
+ */
 function prepare(view: GroupView): Step | undefined {
   // A group with a fixed subnet cannot be prepared, because a host can have that subnet only once.
   if (view.stopsFirst) return undefined;
@@ -134,7 +138,8 @@ function importMissing({ services }: GroupView): Step | undefined {
 
 /** Starts the group in Skep. */
 function takeOver(view: GroupView): Step | undefined {
-  // Docker's exclusive services have stopped. Skep's rules take new connections, while Docker still has the sockets.
+  // Docker's exclusive services have stopped. With `Ports: "rules"`, Skep's firewall rules take new connections, while
+  // Docker still has the sockets.
   const waiting = view.services.filter(({ skep }) => skep?.Held || skep?.Ports === "held");
   const disconnect: Step | false = view.hasContainers && { kind: "disconnect", side: "docker", key: "disconnect" };
   return firstOpen(

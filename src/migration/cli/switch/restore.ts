@@ -31,6 +31,7 @@ export function restore(migration: Migration, { record, docker }: ServiceView): 
     await migration.restoreNodes();
     if (record.spec.Mode.Global && migration.swarm.nodes.some(({ availability }) => availability === "pause"))
       return restoreOnPausedNodes(migration, record);
+    // No node has data of this service, so Docker may place its tasks anywhere.
     if (first === undefined) return overwriteService(engine, record.id, record.spec);
     const isAllOnFirst = nodes.length === replicasOf(record.spec) && nodes.every((node) => node === first);
     if (isActive && isAllOnFirst) return overwriteService(engine, record.id, pinnedSpec(record.spec, first));
@@ -86,6 +87,7 @@ async function placeSlot(migration: Migration, record: ServiceRecord, slot: numb
     everyMs: pollMs / 2,
   });
   if (task?.NodeID === nodeId) return;
+  // The task got a node without its data, so it is removed again.
   if (task?.NodeID) await overwriteService(engine, record.id, scaledSpec(record.spec, slot - 1));
   const hostname = migration.swarm.nodes.find(({ dockerId }) => dockerId === nodeId)?.hostname;
   const why = task?.Status.Err ? `: ${task.Status.Err}` : "";

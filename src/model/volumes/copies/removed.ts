@@ -13,7 +13,8 @@ const removedMax = 32;
 export function withRemovedBounded(copies: CopyList, nodes: KnownNodes): CopyList {
   if (copies.length <= removedMax) return copies;
   const removed = (list: CopyList): CopyList => list.filter(({ nodeId }) => !nodes.get(nodeId));
-  // Only its name identifies a set-aside copy. Lost writes make all set-aside copies count as diverged instead.
+  // A set-aside (renamed) copy with writes of its own is protected from pruning by a record with its name. If that
+  // record is dropped, its node is marked as having lost writes, which protects all of the node's set-aside copies.
   const unnamed = setAsideRecordsOf(removed(copies)).slice(0, -removedMax);
   const ids = unnamed.map(({ nodeId }) => nodeId);
   const all = patched(copies, ids, { hasLostWrites: true });

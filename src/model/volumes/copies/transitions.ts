@@ -1,4 +1,6 @@
-// The five ways in which a list of copies changes. rows.ts applies them to a volume's row. Pure.
+// The five ways in which the list of a volume's copies on the nodes changes. rows.ts applies them to its row. Pure.
+// The *home* is the node whose copy the tasks use. A copy on another node is *stale*, and a renamed one is *set aside*.
+// *Lost writes* are writes that the home lacks. To *examine* a copy is to ask its node whether it has any.
 //
 // Skep deletes the last copy of a write only when a user asks for that, so the list must not forget a write:
 //

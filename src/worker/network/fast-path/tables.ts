@@ -10,7 +10,7 @@ import type { KnownNetwork } from "../rows.ts";
 import { vxlanBytes } from "../tunnel/tables.ts";
 import { chainFor, chainsOf, declarations, setNames } from "./rules.ts";
 
-/** The hyphen keeps the firewall watch from taking the removal of a port's chain for a reload. */
+/** The hyphen keeps Skep's firewall watcher from mistaking the removal of a bridge port's chain for a reload. */
 export const tablePrefix = "skep-fast-";
 /** Marks the rules. When their text changes, the mark must change, too. */
 const ruleMark = "skep fast 2";
@@ -48,10 +48,13 @@ export function fastNetworks(
     const isolation = head.ingress ? tables.isolation : undefined;
     // The ingress network gets no fast path until the rules that keep its tasks apart are wanted for this subnet.
     if (head.ingress && isolation?.subnet !== head.subnet) continue;
+    // The rules use three nft sets. `own`: the MAC addresses of this node's endpoints. `balancers`: the addresses of
+    // the load balancers. `relayed`: the addresses of local tasks for which this node's balancer answers.
     const own = new Set([...index.on(local)].map(({ ip }) => macOf(ip)));
     const relayed = isolation && tables.balancer.interfaces.get(head.vni)?.proxyAddresses;
     const sets = { own, balancers: isolation?.balancers ?? none, relayed: relayed ?? none };
     const mtu = pathMtu - vxlanBytes;
+    // If the path to some peer is too narrow for the network's MTU, TCP is told to send smaller segments.
     const narrow = mtu < head.mtu && { segmentMax: mtu - (head.subnet6 ? headerBytes.ipv6 : headerBytes.ipv4) };
     wanted.set(head.vni, { ingressSubnet: isolation?.subnet, ...narrow, sets });
   }
@@ -88,7 +91,7 @@ interface Hook {
 }
 
 /**
- * The base chains of the ports. Each port has a base chain, by name. Depending on the kernel, a chain goes with its
+ * One base chain for each port of the bridge, by chain name. Depending on the kernel, a chain is deleted with its
  * device, stays without one, or takes the next device of that name. The name has the device's index, so a new device
  * always gets a new chain.
  */
@@ -144,6 +147,7 @@ function isIntact(listed: readonly Listed[], chains: ReadonlyMap<string, readonl
   const rules = rulesIn(listed);
   const byChain = Map.groupBy(rules, ({ chain }) => chain);
   const names = new Set([...chains.keys(), ...listed.flatMap(({ chain }) => chain?.name ?? [])]);
+  // The chain of a bridge port, `p_DEVICE_INDEX`, has exactly one rule.
   const countOf = (name: string): number | undefined => (/^p_\w+$/.test(name) ? 1 : chains.get(name)?.length);
   return (
     rules.every(({ comment }) => comment === mark) &&

@@ -47,6 +47,7 @@ export function gatewayChanges(from: WithGateways, to: WithGateways, hasUplink: 
   const have = from.gateways;
   const want = to.gateways;
   const engineBridges = to.firewall?.engineBridges;
+  // The IPv6 rules name the engine's other bridges, so they are set again when that list changes.
   const hasBridges = isSameSet(from.firewall?.engineBridges ?? new Set(), engineBridges ?? new Set());
   const changes: GatewayChange[] = without(have.bridges.keys(), want.bridges).map((vni) => ({
     kind: "remove bridge",

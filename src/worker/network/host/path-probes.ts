@@ -1,5 +1,6 @@
-// Sends the packets of the path probe. A short-lived process opens the sockets in the balancer and hands them over, so
-// that not every node keeps koffi in its memory. They are kept, so a round starts no process.
+// Sends UDP packets through the overlay network, to test which sizes reach the load balancer of another node.
+// A short-lived process opens the sockets in the local balancer's network namespace and hands them over, so
+// that the daemon needs no native library (koffi) for that. The sockets are reused, so a round starts no process.
 
 import { spawn } from "node:child_process";
 import { createSocket, type Socket } from "node:dgram";
@@ -102,7 +103,7 @@ function probe(socket: Socket, target: PathProbeTarget, onRoundTrip: OnRoundTrip
     };
     const onError = (error: NodeJS.ErrnoException | null): void => {
       if (error?.code !== "ECONNREFUSED") return;
-      // After a retry, the response may belong to either packet.
+      // After a retry, the response may belong to either packet, so a latency measurement (`isTimed`) drops it.
       if (sent === 1 || !target.isTimed) onRoundTrip?.(target, performance.now() - sentAtMs, silentMs);
       end(tries[sent - 1] ?? "all");
     };
@@ -123,6 +124,7 @@ function probe(socket: Socket, target: PathProbeTarget, onRoundTrip: OnRoundTrip
       if (error) return resolve("none");
       socket.on("error", onError);
       sendNext();
+      // `silentMs` is the latest time at which no response had arrived, which is a lower bound of the round trip.
       if (target.isTimed)
         watchSilence(
           () => isOver,

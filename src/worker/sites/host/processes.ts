@@ -68,6 +68,8 @@ export class Processes {
     this.release();
     const found = [...(await processesOf(this.#root))].map(([pid, directory]) => newProcess(pid, directory));
     this.#old = found.sort((a, b) => numberOf(a.directory) - numberOf(b.directory));
+    // The newest process that answers becomes the current one. SIGUSR1 tells each other one to stop listening, and to
+    // exit once its connections have ended.
     for (const each of this.#old.toReversed()) {
       if (this.#current || !(await this.#connect(each))) await signalProcess(each.pid, this.#root, "SIGUSR1");
       else this.#current = each;
@@ -243,6 +245,9 @@ export class Processes {
     this.#requests.push(...requests);
   }
 
+  /**
+   * Whether nothing listens on the *hop*, the Unix socket through which HAProxy passes requests between its frontends.
+   */
   async #hasLostHop(): Promise<boolean> {
     const socket = connect(join(this.#root, jailDirectory, hopFile));
     const isLost = await once(socket, "connect").then(
@@ -264,6 +269,7 @@ export class Processes {
     if (old.control?.isFrozen || (await directoryOf(old.pid, this.#root)) === undefined) await this.#kill(old);
   }
 
+  /** Kills the oldest processes beyond the limits on their number and memory. The newest old process always stays. */
   async #bound(): Promise<void> {
     let bytes = 0;
     for (const [at, old] of this.#old.toReversed().entries()) {

@@ -30,6 +30,7 @@ export async function tryProgram(program: Program, root: string, signal: AbortSi
   // An upgrade of Skep may add a feature.
   const head = [program.stamp, ...Object.keys(trials)].join(" ");
   if ((await readFile(file, "utf8").catch(() => "")) === `${head}\n`) return faults;
+  // Tries a feature if the configuration for this HAProxy would use it. The features in `without` are off in the trial.
   const run = async (feature: Feature, isUsed: (build: Build) => boolean, without: readonly Feature[]) => {
     const failed = [...faults.keys()];
     if (!isUsed({ ...program, failed })) return;

@@ -8,6 +8,7 @@ const chainMax = 4;
 
 /** Sets `txn.client` to the last address that is no trusted proxy. A text that is no address gives `-`, which no list has. */
 export function clientRules(hasTrusted: boolean): readonly string[] {
+  // While the client so far is a trusted proxy, the next entry from the right of X-Forwarded-For takes its place.
   const stepBack = (_: unknown, at: number): readonly string[] => {
     const entry = `(x-forwarded-for,${-1 - at})`;
     const isDue = `{ var(txn.step) -m int ${at} }`;

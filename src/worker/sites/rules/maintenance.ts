@@ -33,7 +33,7 @@ export function maintenancePart(ruled: RuledSites): RulePart {
       ...[...ruled.rules.values()].flatMap(({ serviceId, holdsUntil }) =>
         holdsUntil ? `unset-var(txn.closed) if ${isService(serviceId)} { date -m int lt ${holdsUntil} }` : [],
       ),
-      // The page is for browsers, so a sign-in service on the same site still answers the proxy.
+      // The page is for browsers. The proxy's own check with a sign-in service on the site (`isQuestion`) still passes.
       `set-var(txn.closed) bool(1) if { var(txn.site) -m str -f maintenance.list }${signsIn(ruled) ? ` !${isQuestion}` : ""}`,
       ...pages.map(({ serviceId }) => `${answer(`page-${serviceId}.html`)} ${isService(serviceId)}`),
       answer("page.html"),

@@ -10,7 +10,7 @@ export interface RuledSites {
 }
 
 export interface RulePart {
-  /** Rules for `http-request` behind the hop, before the site is looked up. */
+  /** Rules for `http-request` in the inner frontend `routes`, before the site is looked up. */
   readonly arrival?: readonly string[];
   /** Rules for `http-request` in a frontend that routes. They may read `txn.service`, `txn.site` and `txn.client`. */
   readonly request?: readonly string[];

@@ -96,6 +96,7 @@ export class AnonymousKeeper {
       const upper = mounted && upperLayerOf(mounted, taskFromLabels(container.labels).taskId);
       const [volume] = upper ? await this.#modules.engine.describeVolumes(signal, upper) : [mounted];
       const usage = volume && isPlainAndUnshared(volume) ? await this.#measure(volume.mountpoint, signal) : undefined;
+      // `isPartial`: the measurement timed out, so the volume is assumed to have been written.
       if (volume === undefined || usage === undefined || !(usage.isPartial || wasWritten(usage, anonymous))) continue;
       if (isRun && !(await this.#canSpare(volume, usage))) continue;
       await this.#turns.run(
@@ -329,6 +330,7 @@ export class AnonymousKeeper {
     const unused: EngineVolume[] = [];
     for (const volume of names.size === 0 ? [] : await engine.describeVolumes(signal)) {
       if (!isAnonymousCopy(volume.name, volume.labels) || volume.containers.length > 0) continue;
+      // The service's next task has yet to take these files over.
       if (volume.labels[label.isAwaited] && (await this.hasFiles(volume.mountpoint, signal))) continue;
       if (!(await marks?.read(volume))) unused.push(volume);
     }

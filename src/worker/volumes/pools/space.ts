@@ -1,4 +1,5 @@
-// Decides the size of a pool, when to look at it again, and when its restore points give way. Pure.
+// Decides the size of a *pool*, a Btrfs file system in a file that holds volumes. It also decides when to check the
+// pool again, and when its restore points (snapshots) are deleted to free space. Pure.
 //
 // Even an overwrite fails in a full pool, so it grows well before that. A pool never shrinks. So its spare restore points may
 // make it grow only while the disk has plenty of room, and the application's own data until the disk is nearly full.
@@ -36,11 +37,14 @@ export interface Disk {
 
 export interface SpaceFacts extends Demand, Disk {
   readonly hasPoints: boolean;
-  /** Some of them may go although the pool could grow. */
+  /** Some of its restore points may be deleted although the pool could grow instead. */
   readonly hasSparePoints?: boolean;
 }
 
-/** A number is the size to grow to. */
+/**
+ * A number is the size to grow to. `dropSpare`: delete a spare restore point instead of growing. `dropPoint`: the pool
+ * cannot grow, so a restore point must be deleted. `full`: it cannot grow, and has no restore point left.
+ */
 export type SpaceStep = "fine" | "dropSpare" | "dropPoint" | "full" | number;
 
 export function nextSpaceStep(facts: SpaceFacts): SpaceStep {

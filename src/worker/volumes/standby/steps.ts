@@ -1,4 +1,5 @@
-// The steps of a standby's cycle, on the home and on the standby.
+// The steps that copy Btrfs snapshots of a *pool* of volumes from its *home*, the node on which they are in use, to a
+// *standby* node. Both nodes run them on the leader's orders.
 //
 // The index of a pool has the highest epoch that the node has seen, and its role in that epoch. A step of an earlier
 // epoch, or of the other role in the same epoch, is rejected. So a former home never overwrites its successor's copy.
@@ -134,6 +135,7 @@ export class StandbySteps {
       const confirmed = stored && { ...stored, timeMs, members };
       if (confirmed?.uuid !== uuid || !(await pool.isIntact(confirmed)))
         throw new SwarmError("NotFound", "its newest snapshot is gone");
+      // The index on disk is rewritten only for a much later time or for other volumes. Otherwise memory is enough.
       const isNews = Math.abs(timeMs - (stored?.timeMs ?? 0)) >= timeStoredMs || !deepEqual(members, stored?.members);
       if (isNews)
         await pool.store(this.#watch.pruned(pool, { ...index, snapshots: index.snapshots.with(-1, confirmed) }));
@@ -146,6 +148,7 @@ export class StandbySteps {
     const pool = this.#pools.find(order.id);
     requireEpoch(pool?.index, order);
     const nowMs = order.snapshot?.timeMs ?? 0;
+    // `sparesHeld`: the pool stays if one of its snapshots must be retained until a later time.
     if (order.sparesHeld && pool?.index?.snapshots.some(({ heldUntilMs = 0 }) => heldUntilMs > nowMs)) return;
     if (pool) await drop(pool, signal);
     await this.#needs.protect(signal);

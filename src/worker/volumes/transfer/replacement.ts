@@ -27,7 +27,9 @@ export class ReplacementSteps {
     const { [syncStateLabel]: syncState, ...labels } = order.labels;
     const old = await this.#volumes.find(name, signal);
     const installed = old && (await files.installed(old, order));
+    // The step is a repeat, and an earlier try has installed the files.
     if (installed) return { aside: installed.aside };
+    // The *staging* volume has the new files. If the old volume has files, they go into the set-aside volume `aside`.
     const staging = await this.#volumes.staging(step);
     if (old) refuseUnmovable(old);
     if (old) refuseRunning(old);

@@ -72,7 +72,7 @@ function filtersFor(sight: Sight): RowFilters {
     mountedFolder: ofVolume,
     backup: ofVolume,
     journalEvent: (row) => (sight.hasStack(row.stack) || isAboutHosts(row)) && row,
-    // Marks are the journal's own bookkeeping. Those named `ran/ID` belong to a service.
+    // Marks are the journal's own bookkeeping. `ran/ID` lists the nodes on which that service's deleted tasks ran.
     journalMark: (row) => (row.head !== undefined || row.id === "ran/" || sight.hasService(ranOf(row.id))) && row,
     audit: (row) => pages.getOrInsertComputed(row, () => withOwnRecords(row, sight)),
   };

@@ -26,6 +26,7 @@ export async function connectToNameServer(onEnd: () => void, signal: AbortSignal
     if ((await link.ask<Hello>({ kind: "hello" })).release === release && !(await server.isOutdated())) return link;
     await link.ask({ kind: "replace", command }).finally(() => link.close());
   }
+  // An old process has just been told to start its replacement. If none listens, a new one is started.
   const link = new Link((found && (await server.dial())) ?? (await server.start(command, signal)), onEnd, signal);
   if ((await link.ask<Hello>({ kind: "hello" })).release === release) return link;
   link.close();

@@ -13,7 +13,10 @@ export const guardProcess = {
 export const holdsPath = `${directory}/holds.json`;
 
 export interface Request extends GuardRequest {
-  /** A process that was started with another one ends, and replies with `null`. */
+  /**
+   * Identifies the program and the network namespace that the daemon expects. A guard process that was started with
+   * another value replies with `null`, and exits.
+   */
   readonly release: string;
 }
 

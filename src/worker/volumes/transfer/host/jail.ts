@@ -9,7 +9,9 @@
 export interface JailDirectories {
   /** Read-only. */
   readonly volume?: string;
+  /** The writable copy that the program fills. */
   readonly copy?: string;
+  /** The transfer's own working files, such as lists of file names. */
   readonly notes?: string;
 }
 
