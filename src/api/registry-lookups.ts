@@ -12,7 +12,7 @@ const imagesMax = 1_000;
 const responseLengthMax = 16 * 1024;
 /** Timeout for checking whether a tag has moved, before the engine looks it up. */
 const headMs = 10_000;
-/** Only the engine may be able to reach a registry, through its own proxy, mirror or certificates. */
+/** The pause after a failed HEAD. Perhaps only the engine reaches the registry, through its proxy or certificates. */
 const unreachableMs = 10 * 60_000;
 
 type AskEngine = (auth: string) => Promise<EngineText>;

@@ -51,7 +51,7 @@ function stackAmong(labels: readonly string[]): string | undefined {
   return labels.find((each) => each.startsWith(`${stackLabel}=`))?.slice(stackLabel.length + 1, 300);
 }
 
-/** Whether the removal of this service may begin a deploy. */
+/** Whether this removal may be the `--prune` of a deploy: the stack was listed, and no service was sent since. */
 export function isPrune({ control, request }: LeaderCall, spec: ServiceSpec): boolean {
   const listing = isDockerCli(request) ? listings.get(control.signal)?.get(stackOf(spec) ?? "") : undefined;
   return listing?.sent.size === 0 && !listing.isRemoval;

@@ -15,5 +15,6 @@ export function decodePemWith(kind: PemKind, bytes: Uint8Array): string {
 /** Node ignores such a block, and would trust fewer authorities than the file names. */
 function hasTruncatedBlock(text: string): boolean {
   const rest = text.replace(/-----BEGIN ([A-Z0-9 ]+)-----(?:[^-]|-(?!----))*-----END \1-----/g, "");
+  // Outside the whole blocks, a marker is left over, or the file ends within one, as in `-----BEG`.
   return /-----(BEGIN|END)|\n-{1,5}(B|BE|BEG|BEGI)?$/.test(rest);
 }

@@ -20,6 +20,8 @@ export function failingOver(addresses: readonly Address[], transport: HttpTransp
           addresses[at] ?? given,
           isPing ? { ...request, silenceMaxMs: pingWaitMs } : request,
         );
+        // A manager that is cut off from the others cannot tell whether the credential was revoked, so it refuses the
+        // request without acting on it. Another manager may accept it, but an upload cannot be read a second time.
         const isCutOff = response.status === 503 && response.headers["skep-error"] === "credential-refused";
         if (!isCutOff) current = at;
         if (!isCutOff || isLast || request.upload) return response;

@@ -13,6 +13,7 @@ export interface ChangeFinding {
   readonly risk?: Risk;
 }
 
+/** What a user can accept: a risk to data, or a lack of capacity (`room`) on the nodes. */
 export const risks = ["data", "room"] as const;
 export type Risk = (typeof risks)[number];
 

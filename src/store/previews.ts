@@ -1,4 +1,4 @@
-// Finds previews, and gives the patterns of a credential their meaning.
+// Finds *previews*: temporary stacks, as for a pull request. A credential's name pattern covers only such stacks.
 
 import type { Task } from "../gen/skep/v1/objects.ts";
 import type { Preview } from "../gen/skep/v1/releases.ts";

@@ -60,7 +60,7 @@ function toMount(point: MountPoint, { container, isReadOnly }: MountSource): obj
     return { ...mount, Source: point.Name, VolumeOptions: { ...requested?.VolumeOptions, NoCopy: true } };
   }
   if (Type !== "bind" || requested) return mount;
-  // The engine chooses the default by the source's place.
+  // A default propagation is left out, because the engine chooses it by where the source lies on the host.
   const isDefault = !Propagation || Propagation === "rprivate";
   return { ...mount, Source: point.Source, ...(!isDefault && { BindOptions: { Propagation } }) };
 }

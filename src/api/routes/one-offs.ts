@@ -39,6 +39,7 @@ const runsSpec: DeployerRule = {
   specs: (call) => ({ stored: startsTasks.specs?.(call).stored ?? [], asked: specIn(call) }),
 };
 
+/** Each list has the action and the object for the audit trail, the permission, and the check for a deployer. */
 export const oneOffRoutes: readonly Route[] = [
   atLeader("POST", "/skep/v1/services/{id}/run-spec", ["run", "service", "deploy", runsSpec], (call) =>
     create(call, specIn(call)),
@@ -107,6 +108,7 @@ async function remove(call: LeaderCall): Promise<ApiResponse> {
 
 function ownJob({ control, id, request }: LeaderCall): Service {
   const job = control.view.table("service").get(id);
+  // `oneOffOf` is the service that the run was made from. An ordinary service has none.
   if (!job?.oneOffOf) throw new SwarmError("NotFound", "No such run: it has ended, or was removed");
   if (job.oneOffOwner === ownerOf(request.caller)) return job;
   throw permissionDenied("only the caller that created a run may use it");

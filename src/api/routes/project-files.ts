@@ -53,11 +53,14 @@ async function locate(call: LeaderCall): Promise<ApiResponse> {
     );
     return {
       Name: question.path,
+      // The numbers of nodes that have files at the path, have none, or did not respond.
       Having: having,
       Lacking: lacking,
       Unknown: unknown,
+      // Whether a deploy has synced project files into the path.
       Laid: isSynced,
       Stacks: stacks.map((stack) => (managesStack(call.rights, stack) ? stack : hiddenValue)),
+      // A mark identifies a node's directory, so the client can tell whether it is its own checkout.
       ...(marks.length > 0 && { Marks: marks }),
       ...(isWritten && { Written: true }),
       ...(question.lists && { Entries: entries }),

@@ -51,6 +51,7 @@ async function rotate(kind: PayloadKind, { control, id, query, request }: Leader
     labels,
     templating,
     except: new Set(query.get("except").split(",")),
+    // Only a deploy sends the token of a stack's lock.
     isDeploy: query.get("lock") !== "",
   };
   if (query.flag("dryRun")) return { ...answer(control.rotations.dryRun(kind, id, rotationRequest)), logFields: [] };

@@ -17,7 +17,10 @@ export function keptForAdmin({ rights, control }: LeaderCall, copy: Copy): strin
   return control.view.table("volume").get(name)?.pool && `${name} was kept, because it has restore points: ${remedy}`;
 }
 
-/** An anonymous volume has such a name too, but holds present data. */
+/**
+ * Whether this is a *set-aside copy*: earlier data that was kept under another name, as by a restore. An anonymous
+ * volume has such a name too, but holds current data.
+ */
 export function isSetAside({ Name, Labels }: Copy): boolean {
   return parseCopyName(Name)?.kind === "aside" && !isAnonymousCopy(Name, Labels);
 }

@@ -130,6 +130,7 @@ function printer(format: string | undefined): (records: readonly AuditRecord[]) 
     renderListing(listing, records, { format, quiet: false }).split("\n");
   let shown: readonly AuditRecord[] | undefined;
   return (records) => {
+    // Earlier rows are rendered again only to keep the column widths, and are cut from the output.
     const skipped = shown === undefined ? 0 : linesOf(shown).length - 1;
     const all = [...(shown ?? []), ...records];
     shown = all.slice(-alignedRowsMax);

@@ -17,6 +17,7 @@ export interface BakeRequest {
   /** The targets, each with its outputs in the words of buildx. */
   readonly outputs: ReadonlyMap<StackBuild, readonly string[]>;
   readonly all: readonly StackBuild[];
+  /** Each needed build with its *bases*: the stack's other builds whose images it builds on, by image name. */
   readonly bases: Bases;
   /** How a build gets its bases: as named contexts, or from the engine, where an earlier run has tagged them. */
   readonly link: "contexts" | "tags";
@@ -104,6 +105,7 @@ export function bakeFile(request: Omit<BakeRequest, "buildx" | "directory" | "is
       source.replace(/^service:(.*)/s, (_, other: string) => `service:${nameOf(other)}`),
     ]);
     if (link === "contexts") for (const [name, base] of linked) contexts.push([name, `service:${nameOf(base.key)}`]);
+    // The names by which other builds refer to this image. It gets them as tags, so that they find it in the engine.
     const asBase = tagged.flatMap(([name, base]) => (base === build ? name : []));
     const tags = [
       ...new Set([ownTag(build, request), ...[section["tags"] ?? []].flat(), ...(build.engineNames ?? []), ...asBase]),
@@ -151,6 +153,7 @@ function renamedSecrets({ section }: StackBuild, used: readonly (readonly [strin
     const at = used.findIndex(([key]) => key === use["source"]);
     const secret = used[at]?.[1];
     const fields = [`id=${use["target"]}`, secret && "file" in secret ? `src=${secret.file}` : `env=${variable(at)}`];
+    // buildx reads this as CSV: `"id=token","src=./token.txt"`.
     return fields.map((field) => `"${field.replaceAll('"', '""')}"`).join();
   });
   const given: Record<string, unknown> = isRecord(section["x-bake"]) ? section["x-bake"] : {};

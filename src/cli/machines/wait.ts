@@ -6,10 +6,7 @@ import type { Machine } from "./machine.ts";
 
 const pollMs = 250;
 
-/**
- * A new manager first gets a copy of the whole store.
- * The timeout for an added node to become ready.
- */
+/** The timeout for an added node to become ready. A new manager first gets a copy of the whole store. */
 export const readyMs = 120_000;
 
 /**

@@ -19,7 +19,10 @@ export function indexedTagOf(entries: Entries): string {
   return hash.digest("hex").slice(-16);
 }
 
-/** `onRead` gets the length of each chunk of the new layers. */
+/**
+ * Reuses the `kept` layers of the last version, and adds an index layer with the new `lines`, and a layer of file
+ * contents for each of `packs`. `onRead` gets the length of each chunk of the new layers.
+ */
 export async function packIndexed(
   { entries, senders, hasSetModes }: Contents,
   { kept, lines, packs }: Layout,

@@ -18,10 +18,12 @@ export function sentModeOf(
   { umask, isTracked, isKey, isReadOnly, previous }: ModeContext,
 ): number {
   if (type === "symlink") return mode;
+  // The mode of a new file or directory under umask 0. `narrowed` is the present mode, writable only by the owner.
   const unmasked = type === "directory" || mode & 0o100 ? 0o777 : 0o666;
   const narrowed = mode & ~0o022;
   if (mode !== (unmasked & ~umask)) return isReadOnly ? narrowed : mode;
-  // Under umask 077 a secret looks like any other file. So no untracked file becomes readable, nor a key, nor one that was private.
+  // The mode is just what the umask gives, so it becomes 644 or 755. But under umask 077 a secret looks like any other
+  // file. So an untracked file does not become readable, nor does a key, or one that the last deploy sent as private.
   return isTracked && !isKey && previous !== narrowed ? unmasked & ~0o022 : narrowed;
 }
 

@@ -66,6 +66,7 @@ async function securityOptions(service: Value, { reading }: Scope): Promise<read
   for (const { text = "", place } of service.at("security_opt").items) {
     if (noNewPrivileges.test(text)) continue;
     const option = text === "disable" ? "label=disable" : text.replace(/^([\w-]+):/, "$1=");
+    // Matches `seccomp=./profile.json`, but not `unconfined`, `builtin` or inline JSON.
     const file = /^seccomp=(?!unconfined$|builtin$|\{)(.+)/.exec(option)?.[1];
     options.push(
       file

@@ -53,6 +53,7 @@ function dependencies(service: Tree): Tree | undefined {
     const name = pattern.exec(scalarText(from) ?? "")?.[1];
     if (from !== undefined && name !== undefined && !all.has(name)) all.set(name, toTree(from.place, { restart }));
   };
+  // `network_mode: service:db`, `links: [db:alias]` and `volumes_from: [db:ro]` each imply a dependency on `db`.
   for (const key of ["network_mode", "ipc", "pid", "uts", "cgroup"]) imply(child(service, key), /^service:(.+)/, true);
   for (const link of itemsOf(child(service, "links"))) imply(link, /^([^:=]+)/, true);
   for (const source of itemsOf(child(service, "volumes_from"))) imply(source, /^(?!container:)([^:]+)/, false);

@@ -47,6 +47,7 @@ export function containerKeys({ TaskTemplate }: ServiceSpec): Keys {
     ),
     oom_score_adj: container.OomScoreAdj,
     shm_size: container.ShmSize,
+    // Compose counts memory plus swap, whereas the spec has only the swap. -1 is unlimited in both.
     memswap_limit: typeof swap === "number" && swap >= 0 ? swap + (Limits?.MemoryBytes ?? 0) : swap,
     mem_swappiness: MemorySwappiness,
     privileged: access?.Privileged,

@@ -47,6 +47,7 @@ export const mounts = setOf(
   (mount) => scalarText(mount) ?? resolvePath("/", textAt(mount, "target") ?? ""),
 );
 
+/** A source that looks like a path, such as `./data`, `/srv`, `~/data` or `C:\data`, makes a bind mount. */
 const mountType = (source = ""): string => (/^([./~\\]|[a-zA-Z]:\\)/.test(source) ? "bind" : "volume");
 
 function shortMount(typed: string, place: Place, { warnings }: Context): Plain {

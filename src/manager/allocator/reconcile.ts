@@ -24,7 +24,10 @@ import { allocationGroupOf } from "./unplaced.ts";
 import { reconcileVirtualAddresses } from "./virtual-addresses.ts";
 import { freePort, type Item } from "./work-queue.ts";
 
-/** The maximum number of ended addresses of a removed network that are deleted at a time. */
+/**
+ * The maximum number of a removed network's ended addresses that are deleted at a time. An *ended* address has lost
+ * its owner, and is in quarantine: it is not reused yet, because nodes may still send traffic to it.
+ */
 const deletedMax = 500;
 
 /** Returns the networks that the row has to wait for; "" stands for one that does not exist yet. */

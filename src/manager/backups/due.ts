@@ -72,6 +72,7 @@ export function decide({ plans, running, mustWait, stateWaitedMs, nowMs }: Situa
     starts.push({ kind: "volumes", plans: group, due: dueIds });
   }
 
+  // The backup of the swarm's own state waits for the volume backups that are running or due.
   const state = allDue.find(({ id }) => id === stateId);
   const areVolumesOpen = runs.length + due.length > 0;
   // A state with a revoked credential that the target lacks is saved at once.

@@ -7,8 +7,9 @@ import { isOnNode, isWanted, payloadUses, usesPayloads } from "../../model/index
 import { taskSpecOf, type View } from "../../store/index.ts";
 
 export class PayloadDeliveries {
-  /** Ids of the payloads that the agent keeps for tasks still to come. */
+  /** The ids of the *payloads* (secrets and configs) that were sent. The node keeps them until the last part. */
   readonly #sent = new Set<string>();
+  /** The payloads for the next message. A long list of tasks is sent in several such *parts*. */
   #part: AssignedPayload[] = [];
   #bytes = 0;
 
@@ -33,6 +34,7 @@ export class PayloadDeliveries {
   /** Ends the current part. `last`: no more tasks wait to be sent. */
   take(last: boolean): PayloadDelivery | undefined {
     const payloads = this.#part;
+    // The last part is delivered even without payloads, so that the node drops those of the earlier parts.
     if (last ? this.#sent.size === 0 : payloads.length === 0) return undefined;
     this.#part = [];
     this.#bytes = 0;

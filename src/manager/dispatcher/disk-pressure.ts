@@ -7,7 +7,10 @@ import { type DiskBounds, diskDirectoryText, diskUse } from "../../model/index.t
 
 const directoryTextMax = 200;
 
-/** The same object if that is nothing new. Without `disks`, the node has not reported to this leader yet. */
+/**
+ * Sets or clears `diskPressure`, and returns the same object if nothing changes. Without `disks`, the node has not
+ * reported to this leader yet. Without `bounds`, the check is turned off.
+ */
 export function withDiskPressure(
   status: NodeStatus,
   disks: readonly DiskSpace[] | undefined,
@@ -16,6 +19,7 @@ export function withDiskPressure(
 ): NodeStatus {
   if (bounds && disks === undefined) return status;
   const { diskPressure: before, ...rest } = status;
+  // Pressure ends at a lower percentage than it begins, so that it does not flap.
   const isTight = (percent: number): boolean =>
     bounds !== undefined && (before ? percent >= bounds.pressureEndsBelow : percent > bounds.pressureAbove);
   // The fullest disk is named. If Skep's directory and the engine's share it, the engine's is the likelier cause.

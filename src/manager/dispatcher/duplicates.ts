@@ -1,4 +1,5 @@
-// Remembers the refused duplicates of nodes for as long as they keep reporting. The caller passes in monotonic times.
+// Remembers each refused *duplicate*, a second host with a node's identity, for as long as it keeps reporting. The
+// caller passes in monotonic times.
 
 import type { WallTime } from "../../base/index.ts";
 import type { NodeStatus } from "../../gen/skep/v1/objects.ts";

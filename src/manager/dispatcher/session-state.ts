@@ -15,7 +15,7 @@ import {
 } from "../../model/index.ts";
 import { newerCopiesOn, newestLevel, onlyCopiesOn, type View } from "../../store/index.ts";
 
-/** The mean time between two renewals after a new root. So the leader has time for heartbeats in a large swarm. */
+/** The mean time between two nodes' certificate renewals in a CA rotation, which leaves time for heartbeats. */
 const renewalGapMs = 50;
 
 /** The time between two heartbeats. */
@@ -54,6 +54,7 @@ export class SessionStates {
     let of: { readonly shared: Shared; readonly state: SessionState } | undefined;
     return () => {
       const node = this.#view.table("node").get(nodeId);
+      // The volumes that the swarm would lose with this node, and its other copies that may have writes of their own.
       const onlyCopies = onlyCopiesOn(this.#view, nodeId);
       const newerCopies = newerCopiesOn(this.#view, nodeId);
       if (
@@ -69,7 +70,10 @@ export class SessionStates {
   }
 }
 
-/** A node of a private network cannot always reach its manager's public address, nor a node outside its private one. */
+/**
+ * Adds the manager's other addresses. A node in its private network cannot always reach its public address, and a node
+ * outside cannot reach its private one.
+ */
 function withOtherAddresses(view: View, manager: ManagerPeer): ManagerPeer {
   const node = view.table("node").get(manager.nodeId);
   const at = splitHostPort(manager.addr, 0);

@@ -1,4 +1,4 @@
-// Lists what an erasure deletes and spares, and says what remains until when. Pure.
+// Lists what the erasure of a stack and all its data deletes and spares, and says what remains until when. Pure.
 
 import { millis, plural } from "../../base/index.ts";
 import type { ErasedItem, ErasurePlan, SparedItem } from "../../docker/index.ts";
@@ -48,6 +48,7 @@ export function planErasure(
       certificatesOf(view, stack, parts).map(({ id }) => id),
     ),
     ...credentialsOf(view, stack).map(({ name, rights }) => ({
+      // A credential that also covers other stacks stays, and only loses this one.
       Type: rights?.stacks.every((each) => each === stack) ? "credential" : "the rights to it of credential",
       Name: name,
     })),
@@ -79,6 +80,7 @@ export function planErasure(
       return Name.startsWith(`${stack}-`) ? { Type: "preview", Name, Reason } : [];
     }),
   ];
+  // The nodes whose list may be incomplete: they did not respond, or reported errors.
   const SilentNodes = listings.flatMap(({ node, answer }) => (answer?.errors.length === 0 ? [] : nodeName(node)));
   return { Erased, Spared, Remains: remainsOf(view), SilentNodes };
 }

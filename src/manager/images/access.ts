@@ -19,7 +19,7 @@ import {
   type View,
 } from "../../store/index.ts";
 
-/** The images of its tasks, of their services' updates, and of the tasks that follow a volume to it. */
+/** A worker may read the images of its tasks, of their services' updates, and of tasks whose volume is moving to it. */
 export function mayReadImage(view: View, nodeId: string, imageId: string): boolean {
   if (isManager(view, nodeId)) return true;
   const runs = (serviceId: string, revision: number | undefined): boolean =>
@@ -46,7 +46,7 @@ export function otherVersionsOf(view: View, imageId: string): string[] {
   return versions.flatMap(({ id, isReady, holders }) => (id !== imageId && isReady && holders.length > 0 ? id : []));
 }
 
-/** A standby keeps the images and project files of the tasks that would follow the data to it. */
+/** A *standby* keeps a copy of another node's data, and with it the images and project files of that data's tasks. */
 function standsByWith(view: View, nodeId: string, imageId: string): boolean {
   return [...view.table("standby").by("node", nodeId)].some((row) =>
     standbySpecsOf(view, row).some(

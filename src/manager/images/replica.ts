@@ -115,6 +115,7 @@ export class ImageReplica {
   async *#blob(nodeId: string, { imageId, digest, isSuspect }: BlobRequest): Bytes {
     if (!this.#readable(nodeId, imageId).blobs.some((blob) => blob.digest === digest))
       throw new SwarmError("NotFound", "the image has no such layer");
+    // The caller has received damaged bytes before, so the file is checked again before it is sent.
     if (isSuspect) await this.blobs.verify(digest, true);
     try {
       yield* this.blobs.read(digest);
@@ -172,7 +173,7 @@ export class ImageReplica {
     let files = await this.blobs.list();
     const failed = new Map<string, string>();
     for (const image of images) {
-      // Nobody has a lost image, until it is pushed again or comes back from a backup.
+      // A ready image without `holders` is lost: no manager has it, until it is pushed again or restored.
       const missing = image.isReady && image.holders.length === 0 ? [] : missingOf(image, files);
       const fault = missing.length === 0 ? undefined : await this.#fetchAll(image, missing, failed, signal);
       if (fault === undefined) this.#faults.delete(image.id);
@@ -237,6 +238,7 @@ export class ImageReplica {
     if (!(await atMost(clock, retryMs, read))) return;
     const { version } = store;
     for (const digest of this.#unneeded(files)) {
+      // An upload or a new image may have claimed the blob while earlier ones were being removed.
       if (this.#leases.has(digest) || (store.version !== version && isNamed(store, digest))) continue;
       this.#named.delete(digest);
       await this.blobs.remove(digest);

@@ -81,6 +81,7 @@ export const credentialKinds = {
       [...view.table("credential").all()].flatMap(({ id, name, meta, expiresAt }): ProblemReport | readonly [] => {
         const endMs = millis(expiresAt);
         const aheadMs = millis(meta?.createdAt) - nowMs;
+        // The credential was created in the future, so one of the two clocks is wrong.
         if (aheadMs >= clockSkewMinMs) return lateExpiryFinding(id, name, aheadMs);
         const sinceMs = endMs - Math.min(expiryWarningMs, (endMs - millis(meta?.createdAt)) / 2);
         const stacks = nowMs < sinceMs ? [] : stacksDeployedBy(view, name);

@@ -13,7 +13,9 @@ export function runStatusOf(view: View, job: Service, nowMs: number): RunStatus 
   if (task?.status === undefined) return { State: "waiting" };
   const state = stateOf(task);
   const { err, message, container } = task.status;
+  // The command has exited by itself, with any exit code.
   if (state === TaskState.COMPLETE || isOwnExitError(err)) {
+    // The paths at which the command wrote to an anonymous volume that is not retained, so those writes are lost.
     const Discarded = [
       ...new Set(
         container?.unnamed?.volumes.flatMap(({ path, name, isWritten }) =>

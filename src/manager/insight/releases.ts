@@ -19,6 +19,7 @@ export function releaseEvaluator(control: Control, nowMs: number, { isBeforeDepl
   };
 }
 
+/** Whether the new tasks have run for the whole monitor period without a failure, but the update is still open. */
 function hasPassedMonitor({ State, MonitorLeftMs, Update }: Convergence): boolean {
   return State === "verifying" && MonitorLeftMs === 0 && Update?.State === "updating" && !Update.Failed;
 }
@@ -26,7 +27,8 @@ function hasPassedMonitor({ State, MonitorLeftMs, Update }: Convergence): boolea
 function progressOf({ State, CrashLoop, IdleMs }: Convergence, routes: readonly SiteRoute[]): ServiceProgress {
   if (State === "failed" || State === "stalled" || CrashLoop) return "failed";
   if (State !== "converged") return State === "verifying" ? "running" : "progressing";
-  // In a conflict, another service of the stack still serves the route, and a rollback removes that service last.
+  // The routes that do not work. A conflict does not count: another service of the stack still serves the route, and a
+  // rollback removes that service last.
   const faulty = routes.filter(
     ({ State, Fault }) =>
       State !== "ready" && State !== "stopped" && Fault?.Kind !== "unconfirmed" && Fault?.Kind !== "conflict",
@@ -34,6 +36,7 @@ function progressOf({ State, CrashLoop, IdleMs }: Convergence, routes: readonly 
   if (faulty.length === 0) return "converged";
   // After an election all routes wait for the nodes' reports, however long their tasks have run.
   if (faulty.every(({ Fault }) => Fault?.Kind === "wait")) return "running";
+  // The release fails once the service has been idle for too long. Routes that are only pending get more time.
   return IdleMs < (faulty.every(({ State }) => State === "pending") ? stallLimitMs : siteFaultWaitMs)
     ? "running"
     : "failed";

@@ -14,8 +14,8 @@ import type { Alert } from "../../gen/skep/v1/notifications.ts";
 /** The time that a problem must persist before its alert is sent. */
 const lastingMs = 60_000;
 /**
- * A problem that returns sooner has not ended. Each return after an all-clear doubles the time.
- * The time that a problem must be absent before it is reported as resolved.
+ * The time that a problem must be absent before it is reported as resolved (an *all-clear*). Each return after an
+ * all-clear doubles the time.
  */
 const clearMs = 30_000;
 /** The longest delay before a flapping problem is reported as resolved. */
@@ -95,7 +95,7 @@ export function afterDelivery(alerts: readonly Alert[], delivered = alerts): rea
   });
 }
 
-/** The alerts whose time has come. None, while another one follows soon after the first. */
+/** The alerts that are due. They all wait while another will be due within `gatherMs` of the first, to go together. */
 function due(alerts: readonly Alert[], dueMsOf: (alert: Alert) => number, nowMs: number): readonly Alert[] {
   const times = alerts.map(dueMsOf);
   const lastMs = Math.min(...times) + gatherMs;

@@ -5,7 +5,7 @@ import { canaryTraffic, isRunning, isWanted, roleOf, statusAtMs } from "../../mo
 import { specOf, type View } from "../../store/index.ts";
 import { decided, type TrafficObservation } from "./decide.ts";
 
-/** Whether all canaries run, and their traffic decides about their promotion. */
+/** Whether all *canaries* (the first tasks of an update) run, and their traffic decides whether the update goes on. */
 export function isWatched(view: View, service: Service | undefined): service is Service {
   const status = service?.updateStatus;
   if (service === undefined || !status?.canary || status.isPausedByUser || status.cause !== undefined) return false;
@@ -13,7 +13,10 @@ export function isWatched(view: View, service: Service | undefined): service is 
   return wanted > 0 && running === wanted && canaryTraffic.of(specOf(view, service)) !== "optional";
 }
 
-/** The row to write. Undefined also if the canaries have changed since they were counted. */
+/**
+ * Returns the service's row with the decision that follows from the observed traffic. Undefined: there is nothing to
+ * write, or the canaries have changed since the count, at which `youngest` was the newest of them.
+ */
 export function changed(
   view: View,
   youngest: Task,

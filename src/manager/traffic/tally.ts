@@ -1,4 +1,4 @@
-// Adds up the readings of one task's traffic. Pure.
+// Adds up the readings of one task's traffic, to tell whether the *canaries* (an update's first tasks) get any. Pure.
 
 import type { TaskTraffic } from "../../gen/skep/v1/dispatcher.ts";
 
@@ -47,7 +47,7 @@ export function tallied(before: Tally | undefined, reading: Reading): Tally {
   // A container that starts again within its task has a new counter.
   const last = count.isNew || count.requests < (known.last?.requests ?? 0) ? undefined : known.last;
   const added = count.requests - (last?.requests ?? 0);
-  // The clock of a daemon begins again with the daemon.
+  // `readMs` is the node's monotonic clock. After its daemon restarts, a negative window gives no rate.
   const windowMs = last === undefined ? 0 : count.readMs - last.readMs;
   return {
     isCanary,

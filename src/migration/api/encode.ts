@@ -66,6 +66,7 @@ function openSlots(view: View, service: Service): number {
   if (spec.mode?.$case === "replicatedJob") return Math.min(desired, spec.mode.value.totalCompletions - completed);
   if (isJob(spec)) return desired;
   const tasks = [...view.table("task").by("service", service.id)];
+  // A service whose tasks have all exited with code 0, and are not restarted, needs no further task.
   const isFinished = tasks.length > 0 && tasks.every((task) => stateOf(task) === TaskState.COMPLETE && !isWanted(task));
   return isFinished ? 0 : desired;
 }

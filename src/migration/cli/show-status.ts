@@ -1,4 +1,4 @@
-// Prints both sides of a migration as one table.
+// Prints the state of each service in Docker's swarm and in Skep as one table, during a migration between them.
 
 import { listSome } from "../../base/index.ts";
 import { CliError } from "../../cli/errors.ts";
@@ -38,6 +38,7 @@ export async function showStatus(hosts: MigrationHosts, io: Io): Promise<void> {
   const groups = begun.journal?.groups ?? [];
   const docker = new Map(services.map((service) => [service.ID, service]));
   io.stdout.write(tableOf(groups, begun.status, docker, tasks));
+  // Once a service with data has migrated, Docker's nodes should be paused, so that they start no second writer.
   const nodes = ControlAvailable && needsPause(groups) ? await engine.get<Node[]>("/nodes") : [];
   const active = nodes.flatMap(({ ID, Spec, Description }) =>
     Spec.Availability === "active" ? (Description?.Hostname ?? ID) : [],
@@ -98,6 +99,7 @@ function dockerText(service: Service | undefined, tasks: readonly Task[]): strin
 
 function skepText(service: MigrationService | undefined): string {
   if (service === undefined) return "-";
+  // A held service exists in Skep, but is kept from running.
   if (service.Held) return service.Stopping > 0 ? "stopping" : "held";
   return `${service.Running}/${service.Desired}`;
 }

@@ -63,8 +63,10 @@ export async function startMigration(run: Run): Promise<number> {
 async function resume(journal: Journal | undefined, run: Run): Promise<boolean> {
   if (journal === undefined) return true;
   const migration = await openMigration(journal.swarm, run);
+  // A migrated service is *parked* in Docker: scaled to zero. Somebody may have redeployed it there since.
   await parkAgain(revivedIn(journal.groups, await dockerServices(run)), migration);
   const switches = journal.groups.filter(isUnderway).map((group): GroupSwitch => {
+    // A group that was being rolled back continues that way only if the user has named other groups.
     const isWanted = run.names.length === 0 || run.names.includes(group.name);
     return { group, direction: group.state === "moving" || isWanted ? "forward" : "back" };
   });
@@ -165,6 +167,7 @@ async function conclude(isComplete: boolean, run: Run): Promise<number> {
   await parkAgain(revivedIn(journal.groups, inDocker), migration);
   const left = journal.groups.filter(({ state }) => state !== "skep").length;
   const known = new Set(journal.groups.flatMap(({ serviceIds }) => serviceIds));
+  // The services that were created in Docker meanwhile, except the migration's own helper for reading secrets.
   const added = [...inDocker.values()].flatMap(({ ID, Spec }) =>
     known.has(ID) || Spec.Labels?.[readerLabel] !== undefined ? [] : (Spec.Name ?? ID),
   );

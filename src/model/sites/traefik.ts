@@ -26,7 +26,9 @@ export const traefikLossPhrase = "Traefik loses requests";
 /** Warns if Traefik would send requests to the service's replaced tasks. `specs` returns the specs of all services. */
 export function traefikWarning(spec: ServiceSpec, specs: () => readonly ServiceSpec[]): string | undefined {
   const labels = labelsOf(spec);
+  // A task that drains its connections for longer than one poll is still serving when Traefik drops it.
   if (isJob(spec) || !isRouted(labels) || drainMsOf(spec.task?.container) > pollMs) return undefined;
+  // The labels have no effect if Skep's own proxy serves the service, or no service looks like Traefik.
   if (httpRoutes.textIn(spec) !== undefined || ![spec, ...specs()].some(mayBeProxy)) return undefined;
   const hasVirtualAddress = spec.endpoint?.mode !== EndpointMode.DNSRR;
   if (hasVirtualAddress && usesVirtualAddress(labels)) return undefined;

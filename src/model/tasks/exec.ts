@@ -20,7 +20,9 @@ const costOf = (length: number): number => Math.max(length, execPieceBytesMin);
 /** The flow control of one direction. Sender and receiver each have one, of the same size. */
 class ExecWindow {
   readonly #size: number;
+  /** The bytes that were sent and not confirmed yet. */
   #open = 0;
+  /** The bytes that the receiver has read and not confirmed yet. */
   #read = 0;
 
   constructor(size: number) {

@@ -43,9 +43,11 @@ function findUses(spec: ServiceSpec, serviceId: string, slot: number): readonly 
         sourceOfSlot(spec, mount.source, { serviceId, slot: number, node, task });
       const id = nameIn(slot);
       if (!id) return [];
+      // No other replica has this name: there is only one, or the name is like `data-{{.Task.Slot}}`.
       const isOwn = hasOneSlot(spec) || (slot > 0 && id !== nameIn(slot + 1));
       const isByNode = id !== nameIn(slot, "");
       const chosen = dataWriters.of(spec) ?? "one";
+      // A global service has one task on each node, so that task is the only writer there.
       const isAlone = isOwn || spec.mode?.$case === "global";
       return {
         id,
@@ -158,6 +160,7 @@ function sourceOfSlot(
 
 /** Whether a mount's source is this volume's name, or a template that may expand to it. */
 export function namesVolume(source: string, name: string): boolean {
+  // Each `{{…}}` counts as a wildcard, so `data-{{.Task.Slot}}` matches `data-3`.
   const [first = "", ...rest] = source.split(/\{\{[^{}]*\}\}/);
   const last = rest.pop();
   if (last === undefined || !name.startsWith(first)) return source === name;

@@ -39,7 +39,7 @@ export class Replay {
     const last = known.entries.at(-1)?.index ?? known.base.index;
     if (known.base.index > snapshot.index) throw new ReplayError(gapMessage(known.base.index + 1, snapshot.index));
     const atSnapshot = known.base.index === snapshot.index ? known.base : entryAt(known.entries, snapshot.index);
-    // The snapshot was installed over a log that ends before it or contradicts it. The snapshot counts (raft-bugs 26).
+    // The snapshot was installed over a log that ends before it or contradicts it. The snapshot wins (raft-bugs 26).
     if (atSnapshot?.term !== snapshot.term) return { hardState, base: snapshot, entries: [], needsReset: true };
     if (hardState.commit > last) {
       throw new ReplayError(`entries up to ${hardState.commit} were committed, but the log ends at ${last}`);

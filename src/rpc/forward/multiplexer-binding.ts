@@ -130,6 +130,7 @@ class MultiplexedRequestHandler {
     }
     // If this request was cancelled, its number may belong to another one by now.
     const isStillPending = this.#pending.get(number) === call && this.#pending.delete(number);
+    // `needsOwnStream` tells the caller to ask again on a separate stream, because the response is too large for here.
     if (this.#readyBytes + answerBytes(answer) > unreadBytesMax) answer = { $case: "needsOwnStream", value: true };
     // Ends the resources behind a response that is not sent.
     if (answer.$case === "needsOwnStream") call.abort(cancelledError);

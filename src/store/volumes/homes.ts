@@ -87,7 +87,8 @@ export function dataUserForSpec(
  */
 export function isBoundToHome(view: View, user: DataUser, data: LocalData, row: Volume): boolean {
   if (isGlobal(user.spec)) return false;
-  // What remains after this test is data that several replicas of the owning service write under one name.
+  // The slot is bound if the data is its own (`isOwn`) or must have one node (`isOnlyCopy`), if it only reads, is a
+  // job, or uses another service's data. What remains is data that several replicas write under one name.
   if (data.isOwn || data.isOnlyCopy || !data.isWritten || isJob(user.spec) || row.service !== user.serviceName)
     return true;
   return user.slot === owningSlot(view, user.serviceId, row);
@@ -147,7 +148,7 @@ export function onlyCopiesOn(view: View, nodeId: string): readonly string[] {
   return rows.flatMap((row) => (isCopyLost(row) || row.copy?.isAbsent || hasProvisionalHome(row) ? [] : row.id)).sort();
 }
 
-/** The rows that have a diverged or an unexamined copy. */
+/** The rows with a copy outside their home that has writes of its own, or has yet to be checked for them. */
 export function protectedVolumesOf(view: View): readonly Volume[] {
   return [...view.table("volume").by("protected", anyProtectedCopy)];
 }

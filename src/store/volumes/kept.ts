@@ -36,6 +36,7 @@ export function withKeptVolumes(view: View, spec: ServiceSpec, rows?: readonly K
   if (rows === undefined && view.table("volume").size === 0) return spec;
   const kept = rows ?? keptVolumesOf(view, spec);
   if (kept.length + keptMountsOf(spec).length === 0) return spec;
+  // A service with one task gets its volumes. After a scale-up, it keeps only those that one slot is to retain.
   const isEligible = mayRetain(view, spec);
   const mounts = kept
     .filter((row) => (isEligible || (row.keptAt.followsSlot && mayRetainInSlot(spec))) && isMounted(view, row, spec))
@@ -134,6 +135,7 @@ function isMounted(view: View, { id, keptAt }: KeptVolume, spec: ServiceSpec): b
   const own = spec.task?.container?.mounts ?? [];
   const mount = mountAt(own, keptAt.path);
   const labels = spec.annotations?.labels;
+  // Whether the volume has the name that Skep gives it for this service and path.
   const isOwn = id === ownMountOf(view, spec, keptAt.path).source;
   // With `skep.data=prefer`, a task gets a new volume if the old one would hide the image's files, or outside a stack.
   const wantsNew = keptAt.hasImageFiles ? !retainsImageFiles(labels) : stackOf(spec) === undefined;

@@ -18,6 +18,7 @@ export function withLateWrites(view: View, task: Task | undefined, status: TaskS
   if (!service || !container.unnamed || task.revision === service.revision) return status;
   const revision = replacesAllTasks(taskSpecOf(view, task), specOf(view, service)) ? service.revision : undefined;
   const volumes = container.unnamed.volumes.map((volume) => {
+    // A volume that was reported as written before keeps its earlier result, because this is not its first write.
     const known = unnamedVolumesOf(task).find(({ path, isWritten }) => isWritten && path === volume.path);
     return volume.isWritten ? { ...volume, missedByRevision: known ? known.missedByRevision : revision } : volume;
   });
@@ -38,6 +39,7 @@ export function lateWriteWarnings(view: View, service: Service): readonly string
           next.revision === service.revision &&
           unnamedVolumesOf(next).some((each) => each.name === name),
       );
+      // Nothing is lost if a new task mounts the same volume, or Skep retains a volume at that path.
       if (isMounted || keptVolumesOf(view, spec).some(({ keptAt }) => keptAt.path === path)) continue;
       const place = task.status?.container?.anonymousVolumes?.paths.includes(path)
         ? `for ${anonymousKeptDays} days, as a set-aside copy in 'skep volume ls'`

@@ -25,7 +25,10 @@ export interface MountedPath {
   readonly role: PathRole["role"];
   readonly isInProject: boolean;
   readonly uses: readonly PathUse[];
-  /** The uses without `:ro`. Data has none if only its parent, or a profile that has not run, is writable. */
+  /**
+   * The uses without `:ro`. A path can have the role `data` without any, if a service writes its parent, or if its
+   * writer is in a Compose profile that has not run.
+   */
   readonly writers: readonly PathUse[];
 }
 
@@ -46,7 +49,10 @@ export function mountedPathsOf(view: View): readonly MountedPath[] {
   return [...uses].flatMap(([stack, own]) => pathsOfStack(view, stack, own));
 }
 
-/** Whether the path is a single file. The record lacks the path of an earlier checkout, so sent files count too. */
+/**
+ * Whether the path is a single file. The project's record, which the last deploy stored, lists only the paths of that
+ * checkout. For the path of an earlier checkout, the files that were uploaded for it decide.
+ */
 export function mountsOneFile(view: View, spec: ServiceSpec, path: string): boolean {
   const { filePaths = [] } = view.table("project").get(stackOf(spec) ?? "")?.declared ?? {};
   return filePaths.includes(path) || syncsOneFile(view, spec, path);

@@ -1,6 +1,6 @@
-// Decides which volumes and directories belong in a pool. Pure.
+// Decides which volumes and directories belong in a *pool*: a file system with snapshots on one node. Pure.
 //
-// The label on one service counts for its whole backup group. The labelled groups of a stack share one pool on each
+// `skep.snapshots` on one service counts for its whole backup group. Such groups of a stack share one pool on each
 // node, so a pool keeps its name when a deploy joins or splits groups.
 
 import type { Service, Task } from "../../gen/skep/v1/objects.ts";
@@ -44,7 +44,7 @@ export function poolPlansOf(view: View): readonly PoolPlan[] {
   const groupOf = backupGroupsOf(view, rows, writersOf);
   return [...Map.groupBy(rows, ({ id }) => groupOf(id))].flatMap(([group, members]) => {
     const services = members.flatMap(writersOf);
-    // A *pool* is a file system with snapshots on one node. Its family is its stack's name, or `service.NAME`.
+    // A pool's *family* is its stack's name, or `service.NAME` outside a stack.
     const [family] = services.flatMap((each) => poolOfService(view, each) ?? []).sort();
     const wanted = family && poolAmong(members, family);
     const wantsStandby = services.some((each) => labelledWith(view, each, hasStandbyLabel).length > 0);
@@ -53,7 +53,8 @@ export function poolPlansOf(view: View): readonly PoolPlan[] {
       if (wanted === undefined && row.pool === undefined) return [];
       const writers = writersOf(row);
       const specs = writers.map((each) => specOf(view, each));
-      // A job may outlast its service, and must not undo that service's label.
+      // Without the label, the data leaves its pool (""). But if only jobs write it, it stays where it is: a job may
+      // outlast its service, and must not undo that service's label.
       const pool = wanted ?? (specs.every(isJob) ? undefined : "");
       const isUnnamed = specs.some((spec) =>
         dataUsesOf(spec).some(({ id, mount }) => id === row.id && isKeptMount(mount)),
@@ -80,7 +81,7 @@ export function poolsOfTask(view: View, task: Task, spec: ServiceSpec): Readonly
   return Object.fromEntries(entries);
 }
 
-/** Whether the home has last reported the data inside a pool. */
+/** Whether the data's *home*, the node that has it, has last reported it inside a pool. */
 export function isInPool(row: Volume | undefined): boolean {
   return !!row?.home && row.pool?.nodeId === row.home;
 }

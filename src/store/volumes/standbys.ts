@@ -1,4 +1,5 @@
-// Looks up and changes the rows of standbys. Pure.
+// Looks up and changes the rows of *standbys*. A standby is a second node (`nodeId`) that keeps a copy of the data on
+// another node, its `home`, so that it can take over. Pure.
 
 import type { ServiceSpec } from "../../gen/skep/v1/specs.ts";
 import type { Lease, Standby } from "../../gen/skep/v1/standby.ts";

@@ -61,6 +61,7 @@ export class RoleSocket {
     else if (state >= TaskState.STARTING && this.#state === "closed") await this.#open().catch(() => undefined);
   }
 
+  /** Replaces the placeholder mounts, which mark where the task wants its socket, with the real file or directory. */
   async mountedIn(config: CreateContainer): Promise<CreateContainer> {
     const socket = await this.#open();
     if (this.#links.length === 0) return withSocketFile(config, socket, ({ Source }) => isSocketPlaceholder(Source));

@@ -1,5 +1,6 @@
 // Reads the kernel's list of TCP sockets, as /proc/PID/net/tcp and tcp6 show it. Pure.
 
+/** Matches `1: 0300000A:0050 0400000A:C350 01 …`, and captures the local IP and port, the remote IP and the state. */
 const socketLine = /^ *\d+: ([0-9A-F]+):([0-9A-F]{4}) ([0-9A-F]+):[0-9A-F]{4} ([0-9A-F]{2}) /gm;
 const listenState = "0A";
 /** FIN_WAIT2, TIME_WAIT and CLOSE: the client has received everything. */

@@ -56,6 +56,7 @@ class ForwardedSocket extends Socket {
 
   constructor(handle: BoundSocket, { setsockopt }: Libc) {
     const fd = handle.fd();
+    // SO_LINGER with a timeout of 0 makes the kernel send a reset when the socket closes, even if the daemon is killed.
     const resetAtClose = (isOn: boolean): void =>
       void setsockopt(fd, linux.SOL_SOCKET, linux.SO_LINGER, Int32Array.of(Number(isOn), 0), 8);
     resetAtClose(true);

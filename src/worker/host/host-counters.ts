@@ -20,8 +20,10 @@ export function hostCountersIn(stat = "", memory = "", arc = "", mounts = ""): H
   const ticks = /^cpu +(.*)/.exec(stat)?.[1]?.split(" ").slice(0, 8).map(Number) ?? [];
   const kibOf = (name: string): number => Number(new RegExp(`^${name}: +(\\d+)`, "m").exec(memory)?.[1]);
   const arcBytesOf = (name: string): number => Number(new RegExp(`^${name} +\\d+ +(\\d+)`, "m").exec(arc)?.[1] ?? 0);
+  // In an LXC guest, /proc/meminfo is a mount of its own, or ZFS knows of more memory than that file does.
   const isGuest =
     /^(\S+ ){4}\/proc\/meminfo /m.test(mounts) || arcBytesOf("memory_all_bytes") / 1024 > 1.1 * kibOf("MemTotal");
+  // The cache can shrink to `c_min`, so the rest counts as available.
   const arcKib = isGuest ? 0 : Math.max(0, arcBytesOf("size") - arcBytesOf("c_min")) / 1024;
   const [, , , idle = Number.NaN, waitingForDisk = 0] = ticks;
   const counters = {

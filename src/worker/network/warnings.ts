@@ -5,10 +5,7 @@ import { type Gauge, type Log, type Metrics, truncate } from "../../base/index.t
 import type { OverlayWarnings, WarningCause } from "../../gen/skep/v1/objects.ts";
 import { deepEqual } from "../../model/index.ts";
 
-/**
- * Network warnings of one kind that a node shows.
- * The maximum number of warnings of one kind in the node's description.
- */
+/** The maximum number of warnings of one kind in the node's description. */
 const shownMax = 10;
 /** The maximum length of a warning, which may quote the error of a program. */
 const lengthMax = 400;

@@ -45,11 +45,15 @@ export function roleOf(use: { isRoot: boolean; isJob: boolean; writes: boolean }
   return use.isJob ? "job" : "writer";
 }
 
-/** The files follow their service to a new user. Another service must outrank it, so a restart changes nothing. */
+/**
+ * Returns the owner of the files once a task starts as `user`. If the owner's own service changes its user, the files
+ * follow. Another service must outrank the owner, so a restart changes nothing.
+ */
 export function nextOwner(owner: User, user: User): User {
   if (outranks(user, owner)) return user;
   const isEquivalent = user.role === owner.role && isSameOwner(owner, user);
   const succeeds = user.service === owner.service || isEquivalent;
+  // A one-off task never succeeds the owner, because it does not come back.
   if (!succeeds || user.service === "") return owner;
   if (user.seniority === owner.seniority) return user;
   // A successor inherits the seniority, so that a restart does not lose the files to another service.

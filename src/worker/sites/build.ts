@@ -13,6 +13,7 @@ export interface Build {
 /** The parts of the configuration that rely on undocumented behaviour. Each has a safe fallback. */
 export type Feature = "filter" | "reuse" | "retry" | "grpc";
 
+/** Whether the feature may be used, because it has not failed its trial. */
 export function holds({ failed = [] }: Build, feature: Feature): boolean {
   return !failed.includes(feature);
 }

@@ -43,6 +43,7 @@ export function markingLines(version: number): readonly string[] {
   const hasLength = `{ ${length} -m found }`;
   const rules = [
     `set-var(txn.is_text) bool(1) if ${has("gzip")} { status 200:203 } ${isOf(`${pageTypes}|${dataTypes}`)}`,
+    // With this header, an application says that it streams.
     `unset-var(txn.is_text) if { res.hdr(x-accel-buffering) -i no }`,
     ...(version >= 300
       ? []

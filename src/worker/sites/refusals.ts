@@ -18,6 +18,7 @@ export function takenPortText(output: string): string | undefined {
   return `another program is using port ${port}: stop the program that 'ss -ltnp sport = ${port}' shows, or give the node the label skep.http=off`;
 }
 
+/** The text of the first line such as `[ALERT] (12) : config : TEXT`, or else the first line of the output. */
 export function alertOf(output: string): string {
   return (
     /^\[ALERT\][^:]*: (?:config : )?(.*)$/m.exec(output)?.[1] ?? (output.trim().split("\n")[0] || "it gave no reason")

@@ -16,6 +16,7 @@ export function unfilteredLines(build: Build): readonly string[] {
   const isStream = (message: string): string => `{ ${message}.hdr(content-type) -m beg ${streamTypes} }`;
   // Unlike browsers, which get HTTP/1.1, HTTP/2 libraries check the length.
   const isSized = "{ res.hdr(content-length) -m found } !{ res.comp }";
+  // Waits for the whole body, and responds with an error if it has not fully arrived in the buffer by then.
   const bufferOrRefuse = (status: number, text: string): readonly string[] => [
     `wait-for-body time ${bufferingMs}ms if ${has("buffers")}`,
     `${refuse(status, `${text} Use HTTP/1.1, or upgrade HAProxy on the server.`)} if ${has("buffers")} !${isBuffered}`,

@@ -18,15 +18,18 @@ export const lateAddressStep: MakeTaskStep = (task, { lateAddress, contact, cloc
 
   return {
     async guardStart(start, signal) {
+      // The address that the host still lacks, or undefined if it has it.
       const address = await lateAddress();
       const earlier = waiting;
       waiting = undefined;
       if (address === undefined) return start();
       if (!earlier) log.info("task is waiting for its host's address", { task: task.name, address });
       waiting = earlier ?? { address, untilMs: clock.monotonic() + waitMaxMs };
+      // While no manager is reachable, the timeout starts again.
       if (contact && !(await contact.isReachable(0, task.waits)))
         waiting = { address, untilMs: clock.monotonic() + waitMaxMs };
       if (clock.monotonic() >= waiting.untilMs) throw new SwarmError("FailedPrecondition", noAddressError(address));
+      // Returns without a start, so the task tries again after the pause.
       return task.wake.waitAtMost(clock, pollMs, signal);
     },
     whyNotRunning: () => waiting && `waiting until this host has the address ${waiting.address}`,

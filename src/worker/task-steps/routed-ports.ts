@@ -92,7 +92,7 @@ export const routedPortsStep: MakeTaskStep = (task, { readSockets, runProbe, clo
         report({ ...closed, activity });
         reportAtMs = nowMs + reportEveryMs;
       }
-      // A server logs each check for TLS.
+      // Each check for TLS leaves a line in the server's log, so those checks get the longest pause.
       const leastMs = closed?.isTlsOnly ? pauseMs.max : pauseMs.min;
       await sleep(clock, Math.min(pauseMs.max, Math.max(leastMs, Math.round((nowMs - startMs) / 10))), task.waits);
     }
@@ -105,6 +105,7 @@ export const routedPortsStep: MakeTaskStep = (task, { readSockets, runProbe, clo
     follow() {
       const { observed } = task.container;
       if (!task.isWanted || task.status.state > TaskState.RUNNING) watch = undefined;
+      // Only an unknown or absent container has a `kind`, so there is nothing to watch.
       else if ("kind" in observed) return;
       else if (observed.state.kind !== "running" && observed.state.kind !== "paused") watch = undefined;
       else if (!watchOf(observed.state)) {

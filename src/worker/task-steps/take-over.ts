@@ -34,6 +34,7 @@ export const takeOverStep: MakeTaskStep = (task, { visitors, clock }) => {
     const from = task.status.state;
     const startMs = clock.monotonic();
     for (let told = ""; ; await sleep(clock, retryMs, task.waits)) {
+      // The nodes that send connections to the old task, but cannot reach this node. Undefined: that is not known yet.
       const lost = await visitors.lostBy(task.assignment, task.waits);
       if (task.waits.aborted || task.status.state !== from) return;
       if (lost?.length === 0) break;
@@ -59,10 +60,12 @@ export const takeOverStep: MakeTaskStep = (task, { visitors, clock }) => {
   };
 
   return {
+    // Fails the task once the check has timed out.
     follow(signal) {
       const isDue = task.isWanted && task.status.state < TaskState.RUNNING;
       return error !== undefined && isDue ? fail(error, signal) : undefined;
     },
+    // Returns true to withhold the report of this state, until a check has passed within the last `freshMs`.
     holdsReport(state) {
       const isDue = state === TaskState.READY || (state === TaskState.RUNNING && isRunning(task.container.observed));
       if (!task.assignment.takesOver || !isDue || !task.isWanted) return false;

@@ -71,6 +71,7 @@ export class ContainerWatch {
       }
       this.#modules.onDisconnect?.();
       onUnresponsive();
+      // A stream that has lasted for a while starts the backoff again.
       failures = clock.monotonic() - openedMs > reconnectBackoff.maxMs ? 1 : failures + 1;
       await sleep(clock, backoffMs(reconnectBackoff, failures, random), signal);
     }

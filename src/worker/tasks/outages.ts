@@ -48,6 +48,7 @@ export class TaskOutages {
     // If the engine cannot tell, and it was away, its own end is the likelier cause.
     const outage =
       (await engine.outageOf(containerId, signal, memo.hadLiveRestore)) ?? (this.#wasSeen ? "stopped" : "none");
+    // `none`: the engine did not end the container. Otherwise the engine has `stopped` in order, or has `crashed`.
     if (outage === "none") return "itself";
     if (outage === "crashed") this.#crashCount = sinceStartMs < crashWindowMs ? this.#crashCount + 1 : 0;
     return outage === "crashed" && this.#crashCount >= 2 ? "killedEngine" : "engine";

@@ -91,6 +91,7 @@ export function nextStep(input: StepInput): Step {
   if (desired >= TaskState.SHUTDOWN) return shutdownStep(input);
   // A task that ended keeps its container for the logs, but a running one is stopped.
   if (status.state > TaskState.RUNNING) return isRunning(input.container) ? stop : wait;
+  // A reboot or an engine restart has cut a job's only attempt short. It fails instead of starting again.
   if (input.runsOnce && input.isInterrupted && hasRunAndStopped(input))
     return { kind: "report", report: toFailure(status, interruptedError) };
   if (input.mustRestart && !input.runsOnce) return { kind: "interrupt" };
@@ -104,6 +105,7 @@ export function nextStep(input: StepInput): Step {
     case TaskState.RUNNING:
       return runningStep(input);
     default:
+      // The states before PREPARING need no work, so the task only reports the next one.
       return desired > status.state && input.isConfirmed ? report(nextState(status.state)) : wait;
   }
 }

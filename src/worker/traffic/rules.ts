@@ -5,6 +5,7 @@
 
 export const requestsTable = "inet skep_requests";
 
+/** Captures the port in `0: 00000000:1F90 00000000:0000 0A …`: a TCP socket in LISTEN (0A), or a UDP socket (07). */
 const socketLine = /^ *\d+: [0-9A-F]+:([0-9A-F]{4}) [0-9A-F]+:0000 (?:0A|07) /gm;
 
 /** The ports of the sockets that listen. `list` is the text of /proc/PID/net/tcp or udp, with that for IPv6. */

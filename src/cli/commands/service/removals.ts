@@ -50,6 +50,7 @@ function checkRemoval(flag: RemovalFlag, given: string, { before, after, network
   const had = entries(before);
   const hint = elsewhere?.(after);
   if ([...had, ...entries(after)].some((entry) => isMatch(entry, text))) {
+    // The value names an entry, or one that this command adds. A similar entry that still gives access gets a warning.
     const isKept = ({ name }: Entry): boolean => entries(after).some((entry) => entry.name === name);
     const left = had.filter(
       (entry) => givesAccess && !isMatch(entry, text) && entry.resembles?.(text) && isKept(entry),
@@ -60,6 +61,7 @@ function checkRemoval(flag: RemovalFlag, given: string, { before, after, network
   const shown = flag === "env-rm" ? given.replace(/=.*/s, "=...") : given;
   const missing = `${before.Name} has no ${noun} ${goQuote(truncate(shown, 80))}`;
   const refusal = (advice: string) => new CliError(`${missing}: ${advice}. Nothing was changed.`);
+  // `neighbour` is the flag that users confuse with this one, so the value may have been meant for it.
   for (const each of neighbour ? [flag, neighbour] : [flag]) {
     const meant = removables[each].entries(before).filter((entry) => isMatch(entry, text) || entry.resembles?.(text));
     if (meant.length > 0) throw refusal(`use ${flagsFor(each, meant)}`);

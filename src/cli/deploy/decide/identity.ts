@@ -18,12 +18,14 @@ export function identityRefusal(
   const { name, source, isNamedAfterDirectory } = file;
   if (!isNamedAfterDirectory || source === undefined || record === undefined) return undefined;
   const isRunning = members.length > 0;
+  // First case: the name was deployed from an unrelated directory, whose data this deploy would take over.
   const paths = inherited.map(({ From }) => From);
   if (paths.length > 0 && record.source && !isSameProject(record.source, source))
     return refusal(
       `the project ${name} was deployed from ${record.source.Directory}, and has its data in ${listSome(paths, 3)}. This directory may hold another project with the same name.`,
       `To deploy it as a separate project, choose a name with -p NAME. If it is the same project, pass -p ${name}.`,
     );
+  // Second case: the name is new, but this directory was deployed under another name before it was renamed.
   const { Name, Directory } = (!isRunning && !record.source && record.FormerProject) || {};
   if (Name === undefined || Directory === source.Directory) return undefined;
   return refusal(

@@ -33,9 +33,10 @@ export class LongMonitor {
     if (this.#monitorMs <= stableMs) return convergence;
     const { State, Reason, Running, MonitorLeftMs, StableMs } = convergence;
     const runs = State === "converged" && MonitorLeftMs !== undefined && Running > 0;
+    // The time for which the tasks have been stable already counts towards the wait.
     if (runs) this.#endMs ??= nowMs + this.#monitorMs - (StableMs ?? stableMs);
     if (this.#failure || this.#endMs === undefined || nowMs >= this.#endMs) return this.#failure ?? convergence;
-    // A restart may be over between two polls.
+    // A restart may be over between two polls. It then shows only as a service that is `verifying` again.
     if (Reason === "restarting" || (State === "verifying" && StableMs === undefined)) {
       this.#failure = { Error: "a task was restarted", ...convergence, State: "failed" };
     }

@@ -50,6 +50,7 @@ function missingNetworkText(name: string, all: readonly Network[]): string {
 const swarmNetwork = (name: string, all: readonly Network[]): Network | undefined =>
   all.find(({ Name, Scope }) => Name === name && Scope === "swarm");
 
+/** The Compose keys in which the existing network differs from the file. */
 function differences(wanted: NetworkCreateRequest, present: Network): readonly string[] {
   const pools = present.IPAM.Config ?? [];
   const isSame = {

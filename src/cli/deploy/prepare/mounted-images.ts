@@ -83,6 +83,7 @@ export async function withMountedImages(
       members,
       service: members.find(({ ID }) => ID === (isLikeOwner ? owner : member).ID) ?? member,
     };
+    // The mount stays as it is if no digest was found, or if the service has that very image already.
     const isKept = !hasDigest(imageOf(chosen.spec)) || (await hasImageAlready(mount, imageOf(chosen.spec), context));
     return isKept ? { spec: member.Spec } : chosen;
   };

@@ -216,7 +216,8 @@ async function toCandidate(
 ): Promise<Candidate> {
   const { name, precedes } = service;
   const present = known.get(name);
-  // A step gets the digest of its service. A newer one would migrate the data for a release that does not come.
+  // A `pre_start` step gets the digest of the service that it `precedes`. A newer one would migrate the data for a
+  // release that does not come.
   const owner = precedes?.sharesImage ? known.get(precedes.service) : present;
   const { spec: pinned, ...faults } = service.isPinned
     ? { spec: service.spec }

@@ -111,6 +111,7 @@ async function requireRightToRemove({ ID }: Service, client: Client): Promise<vo
   });
 }
 
+/** Whether the service exists, and is selected only so that a one-off command can run from its spec. */
 function onlyHostsRun({ role, present }: Pick<Trial, "role" | "present">): boolean {
   return role === "run" && present !== undefined;
 }

@@ -1,4 +1,5 @@
-// Takes a deploy's restore points of data in a pool. One snapshot holds them all, and nothing is uploaded.
+// Takes the restore points that a deploy needs of data in a *pool*, a file system with snapshots on one node. One
+// snapshot holds them all, and nothing is uploaded.
 
 import { isKind, messageOf, newId, type Random, SwarmError, wallTime } from "../../../base/index.ts";
 import { NodeState } from "../../../gen/skep/v1/objects.ts";
@@ -19,7 +20,7 @@ import type { TransferJobs } from "../../volumes/transfer/index.ts";
 import { storedText } from "../records.ts";
 import { holdMsMax, untilDue, untilStarted } from "./last-moment.ts";
 
-/** A container that starts or ends spoils a pause. */
+/** The writers are paused for the snapshot. It must be taken again if one of them starts or ends meanwhile. */
 const triesMax = 3;
 const jobsMax = 16;
 
@@ -82,4 +83,5 @@ export class PoolPointTaker extends LeaderLoop<Modules> {
   }
 }
 
+/** Whether the point is for data in a pool, and is not finished yet. */
 const isOpenInPool = (point: RestorePoint): boolean => point.isInPool === true && isOpenPoint(point);

@@ -61,6 +61,7 @@ export class LostGroups {
 
   async #examine(row: Volume, loss: Loss, lostIds: ReadonlySet<string>): Promise<Member> {
     const { store, snapshotsOf, latestOf, canLoad } = this.#modules;
+    // The data may still exist on some node, so the user must decide.
     if (loss.kind !== "lost") return { left: undecidedVolume(row, loss), blocks: true };
     const replicated = replicatedVolume(row, this.#plans, lostIds);
     if (replicated) return { left: replicated, blocks: false };
@@ -71,8 +72,10 @@ export class LostGroups {
         : "it has no standby and no backup";
       if (snapshots.length === 0) return { left: unsavedVolume(row, none), blocks: false };
       const latest = latestOf(row.id, snapshots);
+      // The same holds if a node has an old copy that was written after this snapshot.
       const now = lossSince(loss, latest.timeMs);
       if (now.kind !== "lost") return { left: undecidedVolume(row, now), blocks: true };
+      // A database dump has no files to put back, so it is of use only if it can be loaded.
       if (latest.kind === "dump" && !canLoad(row.id)) return { left: dumpedVolume(row), blocks: false };
       return { volume: row.id, snapshots, latest, plan: this.#plans.find(({ id }) => id === row.id) };
     } catch (error) {
@@ -106,6 +109,7 @@ export class LostGroups {
     }));
     const { id: nodeId } = await this.#modules.nodeFor(members);
     return mapAtMost(members, listingsMax, async ({ volume, snapshots, snapshot, latest, plan }) => {
+      // `{}` asks for the default snapshot. An incidental one, made only for another service's backup, needs its id.
       const choice = snapshot === latest && !latest.isIncidental ? {} : { id: snapshot.id };
       const json = await this.#modules.plan({ volume, nodeId, choice }, snapshots);
       // A service that only reads can tie volumes to one node that were never backed up together. Times are compared

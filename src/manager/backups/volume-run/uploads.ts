@@ -97,7 +97,10 @@ export class Uploads {
     };
   }
 
-  /** The image that has written the files. A restore point precedes the start of the service's new image. */
+  /**
+   * The image that has written the files. A restore point is taken during a deploy, before the new image starts, so it
+   * gets an earlier image than that of the current spec.
+   */
   #imageOf({ service, record }: BackupPlan): string | undefined {
     if (this.#work.point?.at) return record.last?.image;
     if (this.#work.point && service?.awaitedPoint) return service.awaitedPoint.formerImage || undefined;
@@ -167,6 +170,7 @@ function savedOf({ saved, timeMs }: Upload): Pick<LastSnapshot, "id" | "at" | "b
   return { id: saved.id, at: wallTime(timeMs), bytes: saved.bytes };
 }
 
+/** Chooses the node's step: upload a local restore point, upload the staging copy, or publish a saved draft. */
 function stepOfFiles(draft: Draft | undefined, volume: string, parents: Home["parents"]) {
   if (draft?.pointId && draft.tree)
     return { step: TransferStep.UPLOAD, pointOf: volume, snapshotId: draft.pointId, tree: draft.tree, parents };

@@ -10,10 +10,7 @@ import { canonical } from "./given-root.ts";
 import { inspect } from "./inspect.ts";
 import { requestedKey } from "./x509.ts";
 
-/**
- * Both bounds are Docker's.
- * The timeout for an external CA.
- */
+/** The timeout for an external CA. This and the size limit are the same as in Docker. */
 const requestTimeoutMs = 5_000;
 const responseBytesMax = 256 * 1024;
 const reasonLengthMax = 200;

@@ -76,6 +76,7 @@ function withChoices(project: Project, choices: readonly ChosenBuild[]): Project
 
 /** Remembers the running build of each tag, for a service that gets this tag later. A newer chosen build stays. */
 export function withRunning(project: Project, running: Builds): Project {
+  // The tags for which a `pull` or `build` has chosen an image that some service does not run yet.
   const upgraded = new Set(
     [...running].flatMap(([name, last]) => (nextBuildOf(project, name, last) === last ? [] : last.tag)),
   );

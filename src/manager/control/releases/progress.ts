@@ -49,6 +49,7 @@ export function conclusionOf(stack: Stack, release: Release, evaluate: ServiceEv
 
 /** Whether a release that has failed, as for a late DNS record or a timeout, works now with all that it was to send. */
 export function hasRecovered(stack: Stack, release: Release, evaluate: ServiceEvaluator): boolean {
+  // `pending` lists the services that the deploy never got to send.
   if (release.pending.length > 0 || release.origin === undefined || release.changed.length === 0) return false;
   return stack.matches(release) && conclusionOf(stack, release, evaluate)?.result === "converged";
 }

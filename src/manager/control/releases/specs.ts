@@ -36,6 +36,7 @@ export function restoredSpec(
     if (current && !followsReleases(view, stackOf(released), use)) container = withVersion(container, use, current.id);
   }
   const { image = "", registryAuth = "" } = present?.task?.container ?? {};
+  // The current login applies only if the old image comes from the same registry.
   if (registryAuth && parseImage(image)?.domain === parseImage(container.image)?.domain)
     container = { ...container, registryAuth };
   const spec = { ...released, task: { ...task, container, forceUpdate: (present?.task ?? task).forceUpdate } };

@@ -14,6 +14,7 @@ export function withLastGood(view: View, before: Service, after: Service): Servi
   if (good === undefined) return after;
   // A second rollback undoes the first, unless the revision that it would bring back has failed.
   if (good === after.revision) return isPausedByFailure(before) ? { ...after, previousRevision: undefined } : after;
+  // A change that replaces no task, such as a scaling, cannot fail, so the new revision is good too.
   const lastGoodRevision = changesTasks(view, { ...before, revision: good }, after) ? good : after.revision;
   return { ...after, previousRevision: good, lastGoodRevision };
 }
@@ -22,6 +23,7 @@ export function withLastGood(view: View, before: Service, after: Service): Servi
 export function withRunningUpdate(view: View, before: Service, after: Service): Service {
   const { updateStatus } = before;
   if (updateStatus?.state !== UpdateState.UPDATING || updateStatus.canary || after.updateStatus) return after;
+  // The update goes on only if the revision has yet to prove itself, and the new spec replaces no further task.
   return fallbackRevisionOf(after) === undefined || changesTasks(view, before, after)
     ? after
     : { ...after, updateStatus };

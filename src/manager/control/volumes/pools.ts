@@ -42,6 +42,7 @@ export function poolFindings(view: View, change: DataChange, facts: NodeFacts): 
   const { cause, before, after, staying } = change;
   // `rollback` is that of a stack, and `return` that of one service.
   if (cause === "rollback" || cause === "return") return [];
+  // `before` and `after` are the specs of the changed services, and `staying` those of the rest of the stack.
   const known = pooledData([...before, ...staying]);
   const wanted = pooledData([...after, ...staying]);
   const added = [...wanted].filter(([id]) => !known.has(id) && !view.table("volume").get(id)?.pool?.nodeId);
@@ -108,6 +109,7 @@ function hiddenLinks(
       ? [...view.table("service").all()].flatMap((each) => (replaced.has(each.name) ? [] : specOf(view, each)))
       : [];
   const stored = [...view.table("volume").by("pool", "any")].flatMap(({ id, pool }) => (pool?.nodeId ? id : []));
+  // Only what this change introduces is checked: a new symlink against all mounts, and a new mount against all links.
   const pairs = [
     ...[...after, ...staying, ...others].flatMap(pathsOf).flatMap((outer) => newLinks.map((link) => ({ outer, link }))),
     ...fresh.flatMap((outer) => [...wanted, ...stored].map((link) => ({ outer, link }))),
@@ -123,7 +125,7 @@ function hiddenLinks(
   });
 }
 
-/** Finds what keeps the data out of a pool on its home, or on each node that may become its home. */
+/** Finds what keeps the data out of a pool on its *home* (the node that has it), or on each possible home. */
 function obstacles(view: View, id: string, spec: ServiceSpec, facts: NodeFacts): readonly ChangeFinding[] {
   const service = nameOf(spec);
   const home = hasFirmHome(view, id) ? view.table("volume").get(id)?.home : undefined;
@@ -175,6 +177,7 @@ function departure(
 
 /** Only data with a home moves into a pool, and the label must not seem to cover other data. */
 function homeless(view: View, id: string, spec: ServiceSpec, facts: NodeFacts): readonly ChangeFinding[] {
+  // The data has a home already, or the service's settings will give it one.
   if (hasFirmHome(view, id) || asksForOneHome(spec) || dataPolicy.of(spec) === "pin") return [];
   const service = nameOf(spec);
   if (!hasOneSlot(spec) && writtenDataOf(spec).some((use) => use.id === id && use.mount.source === id))

@@ -15,6 +15,7 @@ export function olderPortsOf(view: View, task: Task): readonly MeshPort[] {
   const byTarget = Map.groupBy(own, (each) => each.targetPort);
   return ports.flatMap((port) => {
     const { protocol, publishedPort, targetPort } = port;
+    // The old task must have published the port at least as widely, under the same number or with the same target.
     const fits = (each: PortConfig): boolean => isAsOpen(each, port);
     const match = byNumber.get(publishedPort)?.find(fits) ?? byTarget.get(targetPort)?.find(fits);
     const target = match?.targetPort ?? 0;

@@ -70,6 +70,7 @@ function failureOf(view: View, service: Service, tasks: readonly Task[], nowMs: 
     next ?? tasks.find((task) => isWanted(task) && mayRestart(serviceRestartPolicy(taskSpecOf(view, task)), task));
   const notBeforeMs = pending && stateOf(pending) !== TaskState.RUNNING ? millis(pending.restart?.notBefore) : 0;
   const attemptsLeft = pending && attemptsLeftOf(view, pending);
+  // The task history is trimmed, so the last task may know of more failures than are still stored.
   const count = Math.max(ended.length, (last.earlierFailures ?? 0) + 1);
   const exitCode = last.status?.container?.exitCode ?? 0;
   const wasSingleFailure = count === 1 && next !== undefined && replacementStarted(next, last, tasks, nowMs);

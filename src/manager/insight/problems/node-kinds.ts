@@ -38,6 +38,7 @@ export const nodeKinds = {
       if (state === NodeState.READY) return undefined;
       if (!isDown(node) && Math.abs(nowMs - statusSinceMs(node)) <= startGraceMs) return undefined;
       const name = nodeName(node);
+      // An exposed node may reach the managers from outside its private network, at an address that can change.
       const moved = isExposed(node) ? [`'skep swarm join' on ${name} if a manager has a new address`] : [];
       const removal = `${node.manager ? `'skep node demote ${name}' and ` : ""}'skep node rm ${name}'`;
       if (isPlannedOutage(node, swarm)) return plannedOutage(node, swarm, `${name} is down.`);
@@ -160,6 +161,7 @@ export const nodeKinds = {
   "network-warning": {
     about: "A node reports an error in its overlay networks or published ports.",
     find(node, swarm) {
+      // Port conflicts, and paths that are lost behind NAT, are reported as problems of their own.
       const all = networkFaults(node)
         .filter((fault) => fault.conflictingPort === undefined && !isLostBehindNat(node, fault, swarm))
         .map(({ text }) => text);

@@ -30,6 +30,7 @@ export function blockOf(task: Task, { view, nowMs }: SwarmFacts): "room" | "data
   const hasJustStopped = old && !isOnNode(old) && Math.abs(nowMs - lastHandoverMs([old])) < rescheduleMs;
   if (hasJustStopped) return undefined;
   const cause = dataWaitIn(view, task, nowMs)?.cause;
+  // The task does not wait for a volume, so no node has the capacity for it.
   if (cause === undefined) return "room";
   // These waits for a volume are temporary, as while the nodes are asked for it or while it is being moved.
   const endsByItself = cause === "asking" || cause === "moving" || cause === "unavailable";

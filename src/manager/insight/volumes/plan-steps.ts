@@ -50,9 +50,9 @@ export class DataPlanner {
   readonly #draft: Transaction;
   readonly #facts: MoveFacts;
   readonly #steps: DataStep[] = [];
-  /** The former home of each volume that moved in the draft. */
+  /** The former *home* of each volume that moved in the draft: the node that has its data. */
   readonly #movedFrom = new Map<string, string>();
-  /** The move that has failed for each volume, so that a group is tried once. */
+  /** The move that has failed for each volume, so that a *group* of volumes that move together is tried once. */
   readonly #blocked: BlockedMoves;
   #tries = 0;
 
@@ -149,12 +149,14 @@ export class DataPlanner {
     const user = dataUserForSpec(view, task, task.spec);
     for (const data of user.data) {
       const row = view.table("volume").get(data.id);
+      // No node is known to have this data, so a volume starts empty.
       if (!row?.home || row.copy?.isAbsent) {
         if (data.isOnlyCopy && !isBindDirectory(data.id))
           this.#steps.push({ Volume: data.id, Task: task.name, Effect: "new" });
         if (nodeId !== undefined && data.isWritten && hasOneSlot(task.spec))
           this.#noteUnhomed(data.id, task.name, nodeId);
       } else if (isBoundToHome(view, user, data, row)) {
+        // The data exists, and this slot is the one that uses it.
         const To = nodeId === undefined ? undefined : hostname(view, nodeId);
         this.#note(this.#effectOf(row, nodeId), row, task.name, To === undefined ? {} : { To });
       }

@@ -1,4 +1,4 @@
-// Queues the other members of a group after a change that concerns them.
+// Queues the other members of a *group*, the services that must share a node, after a change that concerns them.
 
 import { type Service, type Task, TaskState } from "../../../gen/skep/v1/objects.ts";
 import { type Volume } from "../../../gen/skep/v1/volume.ts";
@@ -38,7 +38,7 @@ export function queueGroupOfVolume(view: View, queue: WorkQueue, volume: Volume)
 }
 
 /**
- * A group is a set of services that must share a node. Its tasks are queued only if they, their data and the group's
+ * Queues the tasks of the service's group, but only if they, the nodes with their data (`homes`) and the group's chosen
  * node are on several nodes, because only then may a member have to follow the others.
  */
 function queueMembers(view: View, queue: WorkQueue, service: Service | undefined, homes: readonly string[] = []): void {
@@ -73,7 +73,7 @@ export function queueGroupOfTask(
   for (const sidecar of sidecarsNaming(view, service.name)) {
     if (isJob(specOf(view, sidecar))) continue;
     queue.addSlot({ ...slotOf(task), serviceId: sidecar.id });
-    // The pod that goes may be the only one with the sidecar's current spec.
+    // A *pod* is a task with its sidecars. One that is stopping may be the only one with the sidecar's current spec.
     if (!isLive(task) || hasUpdate(sidecar)) queue.addRecount(sidecar.id);
   }
   // Members on other nodes may follow once the scheduler has placed this task for its group, and it is prepared.

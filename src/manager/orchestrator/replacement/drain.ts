@@ -25,6 +25,7 @@ const drainTimeoutDefaultMs = 10 * 60_000;
  * keeps running. "replace" stops the task now, and creates a replacement unless the slot has one.
  */
 export function decideDrain(context: ServiceContext, task: Task, slot: readonly Task[]): RuleDecision {
+  // The only writer of a bind-mounted directory keeps running until another node has a container for its replacement.
   if (needsDirectory(context, task)) {
     const isPrepared = slot.some((other) => other.id !== task.id && isLive(other) && stateOf(other) >= TaskState.READY);
     return isPrepared ? { kind: "replace" } : { kind: "begin", candidate: { desiredState: TaskState.READY } };
@@ -34,9 +35,10 @@ export function decideDrain(context: ServiceContext, task: Task, slot: readonly 
   const node = context.node(task.nodeId);
   const younger = slot.filter((other) => other.id !== task.id && isYounger(other, task));
   const sinceMs = isDraining(node) ? millis(node?.drainingSince) : 0;
-  // A change to stop-first dismisses a candidate that would have started.
+  // A candidate that was dismissed because the order changed to stop-first has not failed, so it is no real try.
   const wasRealTry = (other: Task): boolean => hasFailed(other) || startsFirst(context, slot);
   const isFromThisDrain = (other: Task): boolean => isDraining(node) && createdAtMs(other) >= sinceMs;
+  // Nor does a candidate count that has the spec of a failed update (`isGivenUp`): the last good spec gets its own try.
   const isEndedTry = (other: Task): boolean =>
     isFromThisDrain(other) && !isGivenUp(context, other, slot) && wasRealTry(other);
   // The candidates that are under way, or were tried during this drain. A new one begins only if there are none.

@@ -23,7 +23,10 @@ interface MoveRequest {
   readonly volume: string;
   readonly node: string;
   readonly now: WallTime;
-  /** Rows for the directories of its group that have no home yet. */
+  /**
+   * Rows for the bind-mounted directories that must move with the volume (its *group*), and have no *home* yet: no node
+   * is recorded as having their data.
+   */
   readonly adopted: readonly Volume[];
   readonly mayMoveDirectories: boolean;
 }
@@ -32,7 +35,7 @@ interface MoveRequest {
 export function requestMove(tx: Transaction, request: MoveRequest): string {
   adoptDirectories(tx, request.adopted);
   const named = homedVolume(tx, request.volume);
-  // The user has chosen this directory's node, even if it stays there.
+  // A provisional home was assigned only for backups. The request makes it the user's choice, even if nothing moves.
   if (named.provisionalHome) tx.put("volume", { ...named, provisionalHome: undefined });
   const volume = homedVolume(tx, request.volume);
   const node = findNode(tx, request.node);
@@ -63,6 +66,7 @@ export function requestMove(tx: Transaction, request: MoveRequest): string {
 export function cancelMove(tx: Transaction, name: string): void {
   const { move, home } = homedVolume(tx, name);
   const refuse = (why: string): SwarmError => new SwarmError("FailedPrecondition", `volume ${name} ${why}`);
+  // A backup or restore is stored as a move to the volume's own home.
   if (move === undefined || move.to === home) throw refuse("is not being moved");
   if (!move.isRequested)
     throw refuse("is moving with its task: undo the drain or the constraint to keep it where it is");

@@ -55,6 +55,7 @@ export class Copier implements VolumeCopier {
         ? this.#copyFinal(order, onProgress, signal)
         : this.#copyIncremental(order, onProgress, signal));
     } catch (error) {
+      // The target's disk is full, so the partial copy must not keep its space.
       if (isKind(error, "ResourceExhausted")) await this.discard(order, signal);
       throw error;
     }

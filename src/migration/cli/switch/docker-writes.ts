@@ -36,6 +36,7 @@ export function overwriteService(engine: Client, id: string, spec: ServiceSpec):
   return retryIfStale(async () => updateService(engine, await engine.get(`/services/${segment(id)}`), spec));
 }
 
+/** *Parks* the service: it keeps its name, but runs no task. The second call parks its rollback spec too. */
 export function park(engine: Client, current: Service, { spec }: PlannedService): Promise<void> {
   return updateService(engine, current, parkedSpec(spec, isParked(current.Spec) ? 2 : 1));
 }

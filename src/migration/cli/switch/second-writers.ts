@@ -22,6 +22,7 @@ export function secondWriters(
 ): SecondWriters {
   const migrated = groups.flatMap(({ state, services }) => (state === "docker" ? [] : services));
   const records = new Map(migrated.map((record) => [record.id, record]));
+  // The migrated services whose data must have only one writer, and that may be writing it in Skep.
   const owners = migrated.filter((record) => hasExclusiveData(record) && writing.has(record.name));
   const ownerOf = new Map(owners.flatMap((owner) => keysOf(owner).map((key) => [key, owner.name])));
   const unparked = docker.services.filter(({ Spec }) => !isParked(Spec));

@@ -135,6 +135,7 @@ function faultOf(grant: string, all: readonly string[]): string | undefined {
   const [name, value] = split(grant);
   const kind = grantKinds.get(name);
   if (kind === undefined) return `use ${[...grantKinds.values()].map(({ usage }) => usage).join(", ")}`;
+  // The value is missing although this kind needs one, or the kind does not accept it.
   if (value === undefined ? kind.accepts : !kind.accepts?.(value)) return `use ${kind.usage} (${kind.help})`;
   return name === "bind" ? bindFault(pathOf(value ?? ""), all) : undefined;
 }
@@ -163,6 +164,7 @@ function widerGrants(needed: Grant): readonly string[] {
   const [name, value = ""] = split(needed);
   if (name === "cap-add") return ["cap-add=ALL"];
   if (name === "socket") return socketRoles.slice(socketRoles.indexOf(value)).map((role) => `socket=${role}`);
+  // `site=a.example.com` is covered by `site=*.example.com`, `site=*.com` and `site=*`.
   if (name === "site")
     return value.split(".").map((_, at, labels) => `site=${["*", ...labels.slice(at + 1)].join(".")}`);
   if (name !== "bind") return [];

@@ -32,6 +32,7 @@ const routeProtocol = "202";
 const port = "inet_proto . inet_service";
 const addressAndPort = "ipv4_addr . inet_service";
 const sets = [
+  // A published port → the container's alias and port. `bound` is for a port that is published on one host address.
   `map ports { type ${port} : ${addressAndPort}; }`,
   `map bound { type ${port} . ipv4_addr : ${addressAndPort}; }`,
   // The ports on which the engine's proxy, docker-proxy, may listen.
@@ -63,11 +64,13 @@ const proxyChain: BaseChain = {
 
 const chains: readonly BaseChain[] = [
   {
+    // Only this host may address an alias directly. Other clients must use a published port.
     name: "c_guard",
     hook: "filter hook prerouting priority -300",
     rules: [`ip daddr ${aliasSubnet} fib daddr ${toBalancer} drop`],
   },
   {
+    // Sends the clients of a published port to the container's alias, before the engine's own NAT rule can act.
     name: "c_pre",
     hook: "nat hook prerouting priority -102",
     rules: publish.map((rule) => `ip daddr != 127.0.0.0/8 ${rule}`),
@@ -85,6 +88,7 @@ const chains: readonly BaseChain[] = [
     ],
   },
   {
+    // Drops the packets that would reach the wrong host, or a port that is not published.
     name: "c_stray",
     hook: "filter hook postrouting priority 0",
     rules: [

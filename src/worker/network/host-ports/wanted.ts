@@ -39,6 +39,7 @@ export function withHostPorts(
   const { rules } = want.balancer;
   // There is no balancer. A table without routes is the one from the boot, and stays until the engine has answered.
   if (!rules) return !publishers && have.hostPorts?.routes.size === 0 ? { ...want, hostPorts: have.hostPorts } : want;
+  // A *frontend* is an address that the balancer translates, so the kernel's frontends tell the aliases in use.
   const before = aliasesIn(have.balancer.rules?.frontends ?? new Map());
   const reachable = publishers && inNetworks(publishers, heads);
   const aliases = reachable
@@ -116,6 +117,7 @@ function hostPortsOf(
 ): HostPorts | undefined {
   if (aliases.size === 0) return undefined;
   // The engine's answers about two containers can overlap in time, and nft refuses a key with two values.
+  // `ports` has the ports that are published on all addresses of the host, and `bound` those on one address.
   const ports = new Map<string, string>();
   const bound = new Map<string, string>();
   const proxied = new Set<string>();

@@ -20,7 +20,8 @@ export async function saveSites(root: string, set: SiteSet): Promise<void> {
 
 export async function savedSites(root: string): Promise<SiteSet> {
   const { sites, certificates, settings, rules } = SiteChange.decode(await readFile(join(root, sitesFile)));
-  // A file may have sealed routes without their rules. They stay closed until the leader sends the rules.
+  // The routes of a site with access rules are *sealed*: stored in a field that an older version does not read. If the
+  // file lacks the rules, those routes stay sealed, and so closed, until the leader sends the rules.
   return {
     sites: rules ? sites.map(unsealSite) : sites,
     certificates,

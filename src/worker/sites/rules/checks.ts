@@ -11,7 +11,7 @@ interface Abilities {
   readonly hasLua: boolean;
 }
 
-/** Takes the routes from each such site. The site keeps its name, so no wildcard gets its requests. */
+/** Removes the routes of each such site. The site keeps its name, so no wildcard site gets its requests. */
 export function enforceable(set: SiteSet, abilities: Abilities): { set: SiteSet; faults: SiteFaults } {
   const reasons = new Map(set.rules?.map((rules) => [rules.serviceId, faultOf(rules, abilities)]));
   const faults: [string, string][] = [];
@@ -38,7 +38,10 @@ function faultOf(rules: ProxyRules, { knowsBcrypt, hasLua }: Abilities): string 
   return knowsBcrypt ? undefined : "its haproxy cannot verify bcrypt passwords: install the distribution's package";
 }
 
-/** Writes a line for each site that keeps clients out: its name, and how it does. */
+/**
+ * Returns a line for each site that restricts access: its name, and as JSON its passwords, allowlists, sign-in
+ * addresses, closed paths and maintenance mode.
+ */
 export function guardLines({ sites, rules = [] }: SiteSet): readonly string[] {
   const guards = new Map(
     rules
@@ -58,7 +61,7 @@ export function guardLines({ sites, rules = [] }: SiteSet): readonly string[] {
   });
 }
 
-/** Takes the routes from each site that keeps clients out. */
+/** Removes the routes of each site that restricts access. */
 export function withoutGuardedSites(set: SiteSet): SiteSet {
   const names = new Set(guardLines(set).map((line) => line.split(" ")[0]));
   return { ...set, sites: set.sites.map((site) => (names.has(site.name) ? { ...site, routes: [] } : site)) };

@@ -46,7 +46,10 @@ export function expiredPoints(points: readonly Point[]): readonly Point[] {
   return points.filter((point) => !kept.has(point));
 }
 
-/** Those that may go to keep a pool small, the oldest first. The rest go only if it cannot grow. */
+/**
+ * The points that may be deleted to keep a pool small, the oldest first: all but the newest, those of deploys, and
+ * those that are being read. The rest are deleted only if the pool cannot grow.
+ */
 export function sparePoints(points: readonly Point[], isRead: (point: Point) => boolean): readonly Point[] {
   return points.slice(0, -1).filter((point) => point.cause !== "deploy" && !isRead(point));
 }

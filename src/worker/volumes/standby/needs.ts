@@ -1,4 +1,5 @@
-// Keeps the images and project files on a standby that its tasks would need, because their sources may be lost with the home.
+// A *standby* node keeps a copy of another node's data, to take over its tasks. This fetches the images and project
+// files that those tasks would need in advance, because their sources may be lost together with that node.
 
 import type { StandbyOrder } from "../../../gen/skep/v1/transfer.ts";
 import { deepEqual } from "../../../model/index.ts";
@@ -23,7 +24,7 @@ export class StandbyNeeds {
     modules.projectFiles?.keep(() => needsOf(pools, "files"));
   }
 
-  /** The index lists the needs first, so that no cleanup takes them meanwhile, or after a restart. */
+  /** Records the needs in the pool's index first, so that no cleanup deletes them meanwhile, or after a restart. */
   async provide(pool: PoolSnapshots, { images, files }: StandbyOrder, signal: AbortSignal): Promise<void> {
     const { projectFiles } = this.#modules;
     const needs = { images: images.map(({ image }) => image), files };

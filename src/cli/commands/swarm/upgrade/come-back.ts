@@ -38,7 +38,7 @@ async function blockerOf(
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const daemon = machine.skep().until(signal);
-  // The index is read first. A busy swarm would otherwise always be ahead of the node.
+  // The swarm's Raft index is read before the node's own. A busy swarm would otherwise always be ahead of the node.
   const index = node.ManagerStatus && (await manager.get<SystemStatus>("/skep/v1/status").catch(() => undefined));
   const status = await daemon.get<SystemStatus>("/skep/v1/status");
   const { Node: local, Swarm, Warnings } = status;

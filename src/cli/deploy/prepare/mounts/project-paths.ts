@@ -58,6 +58,7 @@ export function projectPaths(stack: Stack, { read, others, members }: Mounters):
   const mountsIn = (name: string) => stack.services.flatMap((each) => (each.name === name ? mountsOf(each.spec) : []));
   const isOfOtherProfile = (name: string) => ![...read.services, ...others].some((each) => each.name === name);
   const presentMounts = members.flatMap(({ Spec }) => mountsOf(Spec));
+  // Each layout lists the paths that one set of services may write.
   const file = layoutOf(read, [...read.services, ...others], read.writtenPaths);
   const selected = layoutOf(read, stack.services);
   const unselected = layoutOf(read, others);
@@ -71,6 +72,7 @@ export function projectPaths(stack: Stack, { read, others, members }: Mounters):
     const targets = services.flatMap(({ spec }) => mountsOf(spec).filter(binds(path))).map(({ Target }) => Target);
     const { Type, Source: source = "" } =
       mountsIn(services[0]?.name ?? "").find(({ Target }) => Target === targets[0]) ?? {};
+    // `source` is the path on the nodes that the mount has in `stack`, which may differ from the one in the file.
     if (Type !== "bind" || !isDirectoryPath(source) || source.includes("{{")) return [];
     const name = imageNameOf(shown);
     const repository = storedRepository(read.name, name);

@@ -86,7 +86,8 @@ function resolveReadOnly(state: PathState): MountPlan {
   if (local === "nothing") return bind("the checkout has no files there");
   if (state.isRequested) return copy("--send-untracked names it");
   const isEverywhere = found.every(({ Having, Lacking }) => Having > 0 && Lacking === 0);
-  // Otherwise the tasks would keep the files of that deploy for ever.
+  // The nodes have an earlier deploy's files, which a plain bind mount would never update. `showsWrites`: a service may
+  // write this path, a parent or a child.
   if (state.isLeftOver && !state.isAuto && (isEverywhere || path.role.showsWrites))
     return synced("an earlier deploy sent it, and tasks have written there");
   if (isSomewhere && found.some(({ Written }) => Written))
@@ -96,6 +97,7 @@ function resolveReadOnly(state: PathState): MountPlan {
         )
       : bind("a service writes it");
   if (state.isAuto) return copy("an automatic deploy never mounts its checkout");
+  // Every eligible node has the path, as when the deploy runs from a checkout on the only node.
   if (path.present || isEverywhere) return bind("the nodes have it");
   // `isBound`: a service mounts the node's own path now, without project files.
   if (!path.isBound || !isSomewhere) return isUnknown(state) ? leftBehind(noResponse) : copy("a node lacks it");
@@ -124,6 +126,7 @@ function resolveWritable(state: PathState): MountPlan {
     // files.
     return path.present ? synced("an earlier deploy sent it") : leftBehind(noResponse);
   }
+  // The service still mounts an earlier checkout's directory (`source`), so the new files must be sent there.
   if (state.isAuto && path.source !== path.path && local === "directory" && !state.isOnNode)
     return synced("tasks write the directory of an earlier checkout");
   // Live data must never become project files, because a rollback would revert it.

@@ -26,7 +26,7 @@ interface Props {
 const settleMs = 200;
 const zoomSecondsMin = 600;
 
-/** The bar stays on the screen while the charts are, because the lists may be far below. It has the worst mark. */
+/** Shows a bar with the period's worst chart mark, and the lists. The bar is sticky, as the lists may be far below. */
 export function PeriodDetails({ session, period, marks, site, onZoom, onClear }: Props) {
   const [settled, setSettled] = useState(period);
   useEffect(() => {
@@ -36,7 +36,7 @@ export function PeriodDetails({ session, period, marks, site, onZoom, onClear }:
   const lists = useRef<HTMLDivElement>(null);
   const margin = Math.max(Math.round((period.until - period.since) / 4), zoomSecondsMin / 2);
   const until = Math.min(period.until + margin, Math.ceil(session.board.atMs / 1000));
-  // A period that has not ended gains events.
+  // A new version reloads the lists: every 15 s, until a minute after the period's end.
   const version = Math.floor(Math.min(session.board.atMs / 1000, settled.until + 60) / 15);
   const [worst, ...others] = marksIn(marks, period);
   return (

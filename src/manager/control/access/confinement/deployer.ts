@@ -94,7 +94,7 @@ export class Deployer extends Reach {
   requirePayload(kind: PayloadKind, current: Payload): void {
     const name = payloadName(current);
     this.requireStack(`${kind} ${name}`, stackOf(current.spec));
-    // It serves a service with more permissions than the deployer has, and none of the deployer's own.
+    // Refused if it serves a service with more permissions than the deployer has, and none of the deployer's own.
     if (this.strongerOwner(mountsPayload(kind, name)) !== undefined) this.requirePayloadUsers(kind, name);
   }
 
@@ -129,7 +129,7 @@ export class Deployer extends Reach {
       requireGrants([{ what: `the directory ${name}`, grant: `bind=${name}` }], this.rights);
       return this.#requireUsers(`directory ${name}`, this.usersOf(mountsDirectory));
     }
-    // The refusal of a foreign name must not tell whether a service uses it.
+    // `isLimited`: the deployer has only some stacks. A refusal of another stack's volume must not tell who uses it.
     const isForeign = this.isLimited && ownStackOf(this, exactly(name)) === undefined;
     if (!isForeign) this.#requireUsers(`volume ${name}`, this.usersOf(usesVolume(wholeVolume(exactly(name)))));
     const owner = otherOwner(this, exactly(name));

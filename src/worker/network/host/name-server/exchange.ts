@@ -16,6 +16,7 @@ export const exchange: Exchange = ({ server, isTcp }, query, done) => {
     isOver = true;
   };
   const end = (answer?: Uint8Array): void => {
+    // A message that is no response to this query is ignored. Without `answer`, the exchange has failed.
     if (isOver || (answer && !headerOf(answer, query))) return;
     cancel();
     done(answer);

@@ -29,7 +29,7 @@ const udp = require("node:dgram").createSocket("udp4").on("error", fail).bind(${
   });
 });`;
 
-/** The inode of the balancer's namespace. Later releases get this text with each socket. */
+/** The inode of the balancer's namespace. In an upgrade, the next process gets this text with each socket. */
 type Place = string;
 type Handle = UdpSocket | Server;
 
@@ -113,6 +113,7 @@ function openInBalancer(): Promise<readonly Handle[]> {
     child.stderr?.on("data", (chunk) => (stderr += String(chunk)));
     child.on("error", reject);
     child.on("message", (_, handle) => {
+      // The child sends two sockets: UDP and TCP.
       if (handles.push(handle as Handle) < 2) return;
       resolve(handles.splice(0));
       child.kill();

@@ -6,7 +6,10 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 const version1 = { line: /^\d+:freezer:(.*)/m, root: "/sys/fs/cgroup/freezer", file: "freezer.state" };
 const version2 = { line: /^0::(.*)/m, root: "/sys/fs/cgroup", file: "cgroup.freeze" };
 
-/** Returns the control files of the cgroups that were thawed. It kills the processes that it cannot freeze. */
+/**
+ * Returns the control files of the cgroups that were not frozen before, to pass to `thaw` later. It kills the
+ * processes that it cannot freeze.
+ */
 export function freeze(containerIds: readonly string[], root = ""): readonly string[] {
   const pids = readdirSync(`${root}/proc`).filter((name) => /^\d+$/.test(name));
   const byFile = Map.groupBy(pids, (pid) => controlFileOf(read(`${root}/proc/${pid}/cgroup`), containerIds));

@@ -12,13 +12,17 @@ import type { GuardReply, GuardRequest } from "../guard.ts";
 import type { LeaseGuard } from "../leases.ts";
 import { directory, guardProcess, type Reply, type Request } from "./control.ts";
 
-/** Well below the margin between a lease and its failover. Only seconds in which the daemon runs are counted. */
+/**
+ * The timeout for the *guard*, which freezes this node's containers when their lease on a volume expires. It is well
+ * below the margin between a lease and its failover. Only seconds in which the daemon runs are counted.
+ */
 const patienceSeconds = 5;
 
 export class HostLeaseGuard implements LeaseGuard {
   readonly #process = new LastingProcess(guardProcess);
 
   async ask(request: GuardRequest, isNeeded: boolean): Promise<GuardReply | undefined> {
+    // Without `isNeeded`, a running process is asked, but none is started.
     const running = await this.#process.dial();
     if (!running && !isNeeded) return undefined;
     const program = join(__dirname, "lease.cjs");

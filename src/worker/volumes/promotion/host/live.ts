@@ -20,6 +20,7 @@ import { absent, flush } from "../../transfer/host/notes.ts";
 export async function promoteInPool(pool: Pool, promotion: PoolPromotion, log: Log): Promise<void> {
   const { id, members } = promotion;
   await prepareCopy(pool, promotion);
+  // A *member* is a volume or directory in the pool. Its usual path on the host is a symlink into `live`.
   const retired = pool.members.flatMap((member) => retire(member, promotion) ?? []);
   // A link into `live` would lead nowhere, and would pass for a user's own link.
   for (const { path } of pool.members.filter((old) => retired.some((each) => each.id === old.id))) {
@@ -34,10 +35,11 @@ export async function promoteInPool(pool: Pool, promotion: PoolPromotion, log: L
   log.debug("pool step", { pool: pool.name, step: "promoted" });
 }
 
-/** What an earlier member becomes. Undefined: it has no files. */
+/** Turns an earlier member into a set-aside copy under `retired/`. Undefined: it has no files to keep. */
 function retire(member: StoredMember, { id, members }: PoolPromotion): StoredMember | undefined {
   const home = member.home ?? join("retired", id, keyOf(member.id));
   const replacement = members.find((each) => each.id === member.id);
+  // If nothing replaces it, it keeps its name. Otherwise it takes the name that the promotion gives it in `aside`.
   if (replacement === undefined) return { ...member, home, isAside: true, promotion: undefined };
   return replacement.aside && { ...replacement.aside, phase: "inside", home, isAside: true };
 }
