@@ -9,6 +9,7 @@ export interface SshUrl {
 
 /** Throws an Error that says what is wrong. */
 export function parseSshUrl(url: string): SshUrl {
+  // For example, `ssh://deploy@[2001:db8::1]:2222/run/skep.sock`. Only an IPv6 address is in brackets.
   const [, login, bracketed, plain, port, path = ""] =
     /^ssh:\/\/(?:([^/]*)@)?(?:\[([\da-fA-F:.]+)\]|([^:/]*))(?::(\d{1,5}))?(\/.*)?$/s.exec(url) ?? [];
   const host = bracketed ?? plain;

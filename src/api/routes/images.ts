@@ -107,7 +107,7 @@ function imagesOfStack(view: View, stack: string): readonly UsedImage[] {
   });
 }
 
-/** The ID of the caller's choice names the loan, so that concurrent commands keep their own logins. */
+/** Lends the caller's registry logins to the leader, under an ID that keeps concurrent commands apart. */
 function lendLogins(call: LeaderCall): ApiResponse {
   const { id, logins } = decodeLoan(readBody(call.request, "LoginsRequest"));
   leaderPart(call, "lentLogins").lend(uploaderOf(call).stack, id, logins);

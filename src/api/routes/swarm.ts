@@ -168,6 +168,7 @@ function addressPool(body: Reader): Pick<InitOptions, "defaultAddressPool" | "su
 async function join(call: Call): Promise<ApiResponse> {
   const body = readBody(call.request, "JoinRequest");
   const { node } = call.shared.modules;
+  // A member that reaches no manager may join again, which tells it a manager's new address.
   if (!node.isStranded?.()) refuseMember(call);
   await node.join(joinOptions(body, call));
   return done();

@@ -29,6 +29,8 @@ export async function withNodeFacts<T>(call: LeaderCall, validate: (facts: NodeF
     const askedAtMs = clock.now();
     const facts = new NodeFacts(view);
     const result = await facts.settle({ list }, clock, () => validate(facts));
+    // `undecided` has the services whose first task will show whether they write a directory. Wait, then validate
+    // again.
     const [service, directory] = [...facts.undecided].find(([each]) => awaitsFirstStart(view, each, askedAtMs)) ?? [];
     if (service === undefined) return result;
     do {
@@ -66,6 +68,7 @@ export async function validateServiceData(
     effectiveUpdateConfig(spec, isRollback, true).order === UpdateOrder.START_FIRST;
   return withNodeFacts(call, (facts) => ({
     findings: validateDataChange(view, change, facts),
+    // The new tasks may start before the old ones stop if those only read their writable directories.
     mayOverlap: wouldStartFirst && before !== undefined && onlyReads(view, before, spec, facts),
     searched: facts.searchedDirectories,
   }));

@@ -18,7 +18,7 @@ export interface Board extends Tables {
 
 export type Tables = { readonly [T in keyof OverviewRows]: ReadonlyMap<string, OverviewRows[T]> };
 
-/** `busy` ends by itself. `idle` is as asked and does no work. */
+/** `busy`: a change is under way, and needs no user. `idle`: nothing runs, as the user has asked. */
 export type Health = "ok" | "idle" | "busy" | "warning" | "failed";
 
 /** The colour of a row's worst problem. Undefined: the leader lists none. */
@@ -85,6 +85,7 @@ function withJournal(
   journal: NonNullable<BoardUpdate["journal"]>,
 ): readonly BoardEvent[] {
   const live = events.filter(({ entry, isProvisional, atMs }) => !entry && !(isProvisional && atMs <= journal.untilMs));
+  // An echo is an event that only repeats an entry of the journal.
   return withoutEchoes([...live, ...journal.events])
     .sort((a, b) => b.atMs - a.atMs)
     .slice(0, eventsMax);

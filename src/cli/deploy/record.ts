@@ -46,9 +46,9 @@ export interface RecordChange {
   readonly chosen?: readonly ServiceSpec[];
   readonly sent?: readonly string[];
   readonly accepted?: readonly string[];
-  /** The members are about to be removed, and the project is to be remembered. */
+  /** The project's services are about to be removed, and its record must outlast them. */
   readonly keep?: true;
-  /** `services`: their names in the swarm. Undefined: all. */
+  /** Forgets the chosen images of these services, given by their names in the swarm. Undefined: of all services. */
   readonly forget?: { readonly services: readonly string[] | undefined; readonly images: "all" | "local" };
 }
 

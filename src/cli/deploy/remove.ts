@@ -61,7 +61,8 @@ export async function whileLocked(
 ): Promise<void> {
   const body = { Removal: true, ...(auto !== undefined && { Auto: auto }) };
   const lock = await StackLock.take(stack, body, undefined, context).catch((error: unknown) =>
-    // Docker allows names that no lock can have. A caller without rights may see nothing to remove, and must be told.
+    // If the lock is refused, as for a stack name that only Docker allows, a manual removal goes on without it. A 403
+    // is passed on, or a caller without rights would just see nothing to remove.
     auto === undefined && error instanceof DaemonError && error.status < 500 && error.status !== 403
       ? undefined
       : Promise.reject(error),

@@ -78,7 +78,7 @@ export class StackLock {
     return this.#unlock({ Aborted: true });
   }
 
-  /** If the error is a hold that only this client could find, the leader learns of it when the stack is freed. */
+  /** If this client has found a reason to reject automatic deploys, the leader learns of it when the stack is freed. */
   noteFailure(error: unknown): void {
     if (error instanceof HeldError) this.#holdReason = truncate(error.reason, releaseTextMax);
   }
@@ -129,7 +129,7 @@ export class StackLock {
   }
 }
 
-/** A hold is the answer that the user has asked for, and no error of the daemon. */
+/** The rejection of an automatic deploy is expected, so it is shown without "Error response from daemon". */
 function plainIfHeld(error: unknown): unknown {
   return hasCode(error, "stack-held") ? new CliError(error.message.replace(daemonPrefix, "")) : error;
 }

@@ -21,6 +21,7 @@ export function keyboard(onKey: OnKey): PassThrough {
 
 function keyNames({ sequence = "", name = "", ctrl }: Key): readonly string[] {
   const rest = sequence.replaceAll("\x1b", "");
+  // A sequence of several characters is a special key, such as `ESC [ A` for `up`.
   if (!/^.?$/su.test(rest)) return [name];
   // Over a slow connection, the escape key and the next key may arrive together.
   const escapes = Array<string>(sequence.length - rest.length).fill("escape");

@@ -67,6 +67,7 @@ export function withGroups(
     // A sidecar runs on its owner's node anyway, so it gets no labels.
     if (ownerOf(service) !== undefined) return { ...service, group: name };
     const group = members.get(name ?? service) ?? [];
+    // `expected` has the needs of the other members. `pre_start` steps (with `precedes`) do not count as such members.
     const isLoneStep = name === undefined && service.precedes !== undefined;
     const others = isLoneStep ? [] : group.filter((other) => other !== service && !other.precedes);
     const all = others.flatMap((other) => needs.getOrInsertComputed(other, () => needsOf(other)) ?? []);
@@ -203,6 +204,7 @@ function ownerOf({ spec }: StackService): string | undefined {
   return sidecarLabel.parse(spec.TaskTemplate.ContainerSpec?.Labels?.[sidecarLabel.name] ?? "")?.owner;
 }
 
+/** The services in this one's `volumes_from`. */
 function sourcesOf({ spec }: StackService): readonly string[] {
   const label = spec.TaskTemplate.ContainerSpec?.Labels?.[volumesFrom.name] ?? "";
   return volumesFrom.parse(label)?.map(({ service }) => service) ?? [];

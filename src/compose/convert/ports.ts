@@ -21,6 +21,7 @@ export type TakenPorts = Map<string, Published>;
 
 export function convertPorts(service: Value, taken: TakenPorts, { reading }: Scope): readonly PortConfig[] {
   const given = service.at("ports").items.flatMap((port) => {
+    // With this quirk, the file is read as by a Skep version that ignored the address in `127.0.0.1:80:80`.
     const HostIP = reading.quirks?.has("portAddress") ? "" : (textAt(port.tree, "host_ip") ?? "");
     return portConfigs(port, HostIP, reading).map((config) => ({ service, port, config }));
   });

@@ -59,7 +59,8 @@ export function copiesToRemove(
   const states = force ? [] : copies.flatMap((copy) => stateOf(row, copy) ?? []);
   if (states.some(({ state }) => state === "unexamined"))
     throw refuse(`${unexamined}. Use --force to remove it anyway`);
-  // A user who removes the home's copy too asks for all the data to be deleted.
+  // `causes` says why a copy has writes that the home lacks: a `replica` wrote there, or its node was given up as lost.
+  // They do not matter if the home's copy is removed too, because the user then asks for all the data to be deleted.
   const causes = home ? [] : states.flatMap((each) => each.causes);
   if (causes.some((cause) => cause !== "replica"))
     throw refuse(
@@ -99,6 +100,7 @@ export function copiesToPrune(volume: SwarmVolume, row: Volume, all: boolean): P
 
 function reasonToKeep(volume: SwarmVolume, row: Volume, copy: SwarmVolumeCopy): string | undefined {
   if (copy.Presence !== "present") return undefined;
+  // Files from a task's anonymous volume stay only while the service's next task is still to take them over.
   if (isAnonymousCopy(copy.Name, copy.Labels)) {
     const { [anonymousCopyLabels.isAwaited]: isAwaited, [anonymousCopyLabels.service]: service } = copy.Labels;
     const text = `the next task of ${service} takes its files over. To discard them, run 'skep volume rm ${copy.Name}'`;

@@ -7,6 +7,7 @@ export interface Command {
   readonly background: boolean;
 }
 
+/** Matches an operator (`&&`, `||`, `;`, a newline or `&`), or else a word with its quotes, escapes and any `>&2`. */
 const token = /[^\S\n]*(?:(&&|\|\||;|\n|&(?!\d))|((?:'[^']*'|"[^"]*"|>&\d|\\.|[^\s;&|'"\\])+))/y;
 
 /** The commands of a script, in order; undefined when it uses unsupported syntax. */

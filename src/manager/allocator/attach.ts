@@ -41,6 +41,7 @@ export function reconcileAttachment(context: ReconcileContext, id: string): read
     : new SwarmError("NotFound", `network ${spec.network} not found`);
   storeRefusal(context, attachment, error);
   if (!network) return [];
+  // After a refusal, or while the network has no subnet yet, a change of that network triggers another try.
   const isWaiting = error !== undefined || !network.allocation;
   return isWaiting ? [network.id] : [];
 }

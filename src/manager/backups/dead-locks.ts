@@ -17,6 +17,7 @@ interface DeadLocksModules extends Pick<Environment, "clock" | "log"> {
 /** Resolves when no such lock is left, or restic takes them for stale anyway. Rejects only with the signal's reason. */
 export async function removeDeadLocks(modules: DeadLocksModules, signal: AbortSignal): Promise<void> {
   const { restic, clock, log } = modules;
+  // Without restic, the loop never runs.
   for (let attempts = 0; restic;) {
     const names = await restic.interruptedRepositories();
     if (names.length === 0) return;
@@ -25,6 +26,7 @@ export async function removeDeadLocks(modules: DeadLocksModules, signal: AbortSi
       await sleep(clock, storePollMs, signal);
       continue;
     }
+    // A drill is a restored copy of a swarm. It makes no backups, and leaves the real swarm's repositories alone.
     if (cluster.backups === undefined || cluster.isDrill) return;
     const { target: url, env, recoveryKey } = cluster.backups;
     for (const name of names)

@@ -17,7 +17,9 @@ export class StackBackups {
     this.#modules = modules;
   }
 
-  /** The removed volumes whose records name no stack, as below format 11, and whose snapshots have this stack's label. */
+  /**
+   * The removed volumes whose snapshots have this stack's label, but whose records, from an older Skep, name no stack.
+   */
   async findUnowned(stack: string, signal: AbortSignal): Promise<readonly string[]> {
     const { store } = this.#modules;
     const settings = store.cluster?.backups;
@@ -60,6 +62,7 @@ export class StackBackups {
     });
     await this.#modules.writer.update((tx) => {
       const record = tx.table("backup").get(id);
+      // The record stays while the repository still has another stack's snapshots.
       if (record && own.length < all.length) tx.put("backup", { ...record, last: undefined, stack: undefined });
       else if (record) tx.delete("backup", id);
     });

@@ -25,7 +25,7 @@ export interface BackupModules extends LoopModules {
   readonly taskAssignment: AssignmentOf;
   readonly usageOn: (nodeId: string) => Usage;
   readonly hooks?: RequestHooks;
-  /** Once it is done, any other claim was made during this leadership. */
+  /** A new leader's check of which swarm has claimed the backup target. A rival claim that is found later is new. */
   readonly claimCheck?: { readonly isDone: boolean };
   /** This manager. */
   readonly self: { readonly nodeId: string };

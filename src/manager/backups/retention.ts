@@ -29,7 +29,8 @@ export function expiredSnapshots(
   { generation, keepMs, periodMs }: Retention,
 ): readonly string[] {
   const newestFirst = snapshots.filter((each) => each.generation === generation).reverse();
-  // A restore's default never expires. It passes over snapshots that only came along with another service's backup.
+  // The snapshot that a restore would choose never expires: the newest one that is not *incidental*, which means made
+  // only because another service was backed up.
   const [latest] = withoutIncidental(newestFirst);
   const expired: string[] = [];
   let ageMs = 0;
@@ -59,7 +60,9 @@ export function keepMsOf({ labels, formerKeep, generation }: BackupRecord, nowMs
   return Math.max(labelledMs(labels), holds ? formerKeep.keepMs : 0);
 }
 
-/** Delays a shorter keep, so that a deployer's stolen credential deletes no backups at once. */
+/**
+ * If the labels shorten the retention, the old one lasts 30 more days, so a stolen credential deletes nothing at once.
+ */
 export function formerKeepOf(
   record: BackupRecord,
   labels: BackupRecord["labels"],

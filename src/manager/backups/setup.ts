@@ -115,6 +115,7 @@ function restartRecords(tx: Transaction, { isOwn, hasBackups }: Record<string, b
   for (const { id, pattern, blocker } of backupPlansOf(tx)) {
     const isWanted = pattern !== undefined && blocker?.kind !== "fault";
     change(tx, id, ({ requested }) => ({
+      // Raising this counter requests a backup. A target that was not this swarm's must also be prepared afresh.
       requested: requested + Number(isWanted),
       ...(!isOwn && { isPrepared: false, nodeKeyId: "", failure: undefined, handledUntil: pattern && wallTime(nowMs) }),
       // The states of the swarm that had the target keep their own generation.

@@ -19,7 +19,7 @@ import type { BackupModules } from "./modules.ts";
 export class Displaced extends SwarmError {
   /** The host of a swarm that was restored from this one. Undefined: the other swarm is unrelated. */
   readonly replacedBy: string | undefined;
-  /** Its restore has marked this swarm as replaced. `backup init` alone may be part of a rehearsal. */
+  /** Whether the restore itself has declared this swarm replaced. A mere `backup init` there may be a rehearsal. */
   readonly isMarked: boolean;
 
   constructor(hostname: string, successors: readonly BackupSnapshot[]) {

@@ -43,11 +43,11 @@ export class SlotCache {
   /** The maximum number of slots whose state may still be unknown. */
   #unpreparedMax = 0;
   readonly #stale = new Map<string, SlotRef>();
-  /** The keys of the slots with a deferred task. */
+  /** The keys of the slots with a *deferred* task: one on a Down node, whose replacement waits for its turn. */
   readonly #deferred = new Set<string>();
   #fingerprint = "";
   #context: ServiceContext;
-  /** Tasks of all slots. */
+  /** The number of tasks in all slots. */
   size = 0;
 
   constructor(view: View, context: ServiceContext) {
@@ -140,6 +140,7 @@ export class SlotCache {
     else this.#deferred.delete(key);
     if (known === undefined || tasks.length === 0) this.#sorted = undefined;
     if (tasks.length === 0) {
+      // A scan that is under way still has this entry, and must find it empty.
       if (known) known.tasks = tasks;
       this.#entries.delete(key);
       return;

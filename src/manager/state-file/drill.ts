@@ -1,4 +1,5 @@
-// Turns a restored state into a drill, before any loop or worker sees it.
+// Turns a restored state into a *drill*, before any loop or worker sees it. A drill is a rehearsal of a recovery: it
+// runs no schedule, calls no webhook, orders no certificate and makes no backup.
 
 import { TaskState } from "../../gen/skep/v1/objects.ts";
 import { endRun, isScheduled, isWanted, runIn, scheduleSettingsOf } from "../../model/index.ts";
@@ -7,7 +8,8 @@ import { raiseLevel } from "../members/index.ts";
 
 /** Marks the swarm, and ends the runs that were under way during the backup. Their tasks would start again. */
 export async function beginDrill(store: Store, writer: Writer, nowMs: number): Promise<void> {
-  // A release that would ignore the mark must refuse this data. The only manager reads the newest level.
+  // Raise the store's format, so that an older Skep, which would ignore the mark, refuses this data. That is safe,
+  // because this is the only manager.
   await writer.update((tx) => raiseLevel(tx, newestLevel));
   await writer.update((tx) => tx.cluster && tx.put("cluster", { ...tx.cluster, isDrill: true }));
   for (const job of [...store.table("service").all()].filter(isScheduled)) {

@@ -56,6 +56,7 @@ function interruptionOf(
   if (service.job) return service.job === "finished" ? "none; has finished, and does not run again" : "a running job";
   if (service.spec.Mode.Replicated?.Replicas === 0) return "none; has no tasks";
   if (stopsFirst) return `the whole group stops first, because it has a fixed subnet${dataText(service, hostnames)}`;
+  // `single` is why the service cannot run in both swarms at once. The rest of its group is cut off while it restarts.
   if (service.single) return `one restart${dataText(service, hostnames) || `; ${reasons[service.single]}`}`;
   if (restarting.length === 0) return "none";
   return `while ${listSome(restarting, 3)} ${restarting.length === 1 ? "restarts" : "restart"}`;

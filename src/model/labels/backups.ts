@@ -150,6 +150,7 @@ function wordsOf(text: string): readonly string[] | string {
   try {
     const words = splitCommand(text);
     if (!words[0]) return "it is empty";
+    // Finds a leading `NAME=value`, and operators such as `|`, `&&`, `;`, `2>file` and `<`.
     const needsShell = /^\w+=/.test(words[0]) || words.some((word) => /^(\|\|?|&&|;|\d?>.*|<)$/.test(word));
     return needsShell ? "it is not run in a shell, so write sh -c '…' for pipes, redirections and variables" : words;
   } catch (error) {

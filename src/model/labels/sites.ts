@@ -6,6 +6,7 @@ import { isWildcard, parseRoutes, parseSiteNames, type Route } from "../sites/ro
 import { defineLabel, type SkepLabel } from "./label.ts";
 import { faultOf, listOf } from "./values.ts";
 
+/** A deployer's credential needs the grant `site=NAME` to serve that domain name. */
 const siteNeed = (name: string): Need => ({ what: `the site ${name}`, grant: `site=${name}` });
 
 export const httpRoutes: SkepLabel<readonly Route[]> = defineLabel({

@@ -30,7 +30,7 @@ export const metadataLabels = {
 
 export const isMetadataLabel = (name: string): boolean => Object.values<string>(metadataLabels).includes(name);
 
-/** Empty unless a deploy has added the labels. A file may set some of them itself. */
+/** Picks the metadata labels. Only a deploy adds the hash, so without it any such labels are the user's own. */
 export function metadataIn(labels: Labels | null | undefined): Labels {
   if (labels?.[metadataLabels.hash] === undefined) return {};
   return Object.fromEntries(Object.entries(labels).filter(([name]) => isMetadataLabel(name)));

@@ -10,10 +10,11 @@ const readablePartMax = 80;
 
 /** Whether Skep may copy and replace a directory with this path. */
 export function isDirectoryPath(path: string): boolean {
+  // The path must be absolute and not the root. It may have no control character, no `..` part, and no final `.`.
   return path.length <= pathLengthMax && /^\/+[^/]/.test(path) && !/\p{Cc}|\/\.\.(\/|$)|\/\.\/*$/u.test(path);
 }
 
-/** A move or a restore renames a directory, which would lock this user out of the host. */
+/** Whether the path is /root or /home/NAME. A move or a restore would rename it, and lock that user out of the host. */
 export function isUserHome(path: string): boolean {
   return /^\/(root|home\/[^/]+)\/*$/.test(path);
 }
@@ -54,7 +55,7 @@ export function directoryKey(path: string): string {
 
 /**
  * Guesses from its name that a mount has settings or scripts. The guess never changes a path's role. It softens messages
- * and refusals, keeps a dump without a path off the mount, and spares a checkout's directory its provisional home.
+ * and refusals, and keeps backups from taking the mount for a database's data. Examples: `nginx.conf`, `conf.d/`.
  */
 export function bringsSettings(target: string): boolean {
   return /\.(conf|cnf|cfg|ini|toml|ya?ml|sh|sql|env|template)$|\/(Caddyfile|conf\.d|docker-entrypoint[\w-]*\.d)(\/|$)/.test(
@@ -67,7 +68,7 @@ export function mayBeSettings(target: string): boolean {
   return /^\/etc\/|\/(conf|config|settings)(\/|$)/.test(target);
 }
 
-/** Only a directory can have a home, so only its files move, and are backed up with a pause. */
+/** The fix for a mounted single file. Skep tracks, moves and consistently backs up only whole directories. */
 export const singleFileRemedy = "keep the file in a directory of its own, and mount that directory";
 
 /** The files that only keep a directory in a Git repository. */

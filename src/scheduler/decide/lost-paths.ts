@@ -24,13 +24,18 @@ export class LostPaths {
     return this.#peers.size === 0;
   }
 
-  /** Lower is better. If the swarm has split into halves, the managers come first. */
+  /**
+   * The number of peers that the node cannot reach, so lower is better. If that is half of the swarm or more, a worker
+   * gets half a point more, so that managers win a tie.
+   */
   scoreOf(info: NodeInfo): number {
     const count = this.#peers.get(info)?.size ?? 0;
     return count + (2 * count >= this.#ready.length && !info.node.manager ? 0.5 : 0);
   }
 
-  /** The nodes that can take a task from `old` without losing a visitor. Each node that reaches `old` reaches them too. */
+  /**
+   * The nodes that can take a task from `old` without losing a client: each node that reaches `old` reaches them too.
+   */
   successorsOf(old: NodeInfo): ReadonlySet<NodeInfo> {
     const wasLost = (peer: NodeInfo): boolean => this.#peers.get(old)?.has(peer) ?? false;
     return new Set(this.#ready.filter((info) => [...(this.#peers.get(info) ?? [])].every(wasLost)));

@@ -64,6 +64,7 @@ export class StackZones {
 
   /** The other replicated services of the stack, if zones matter for this service. */
   #siblingsOf({ serviceId, needs }: PlacementRequest): readonly Service[] {
+    // Without an overlay network, distance to the others costs nothing. The `pack` strategy chooses nodes its own way.
     if (!needs.joinsOverlay || needs.isPacked) return [];
     this.#hasSeveralZones ??= new Set(Array.from(this.#nodes.all(), ({ node }) => zoneOf(node))).size > 1;
     const view = this.#view;
@@ -89,7 +90,7 @@ export class StackZones {
     );
   }
 
-  /** False if a newer task of the same slot is about to replace this one. A planned task has no row. */
+  /** False if a newer task of the same slot is about to replace this one. A task that is only planned is not stored. */
   #stays({ taskId, isActive }: Occupant): boolean {
     const tasks = this.#view.table("task");
     const task = tasks.get(taskId);

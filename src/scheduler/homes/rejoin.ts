@@ -11,7 +11,7 @@ import { type View } from "../../store/index.ts";
 /** A node may rejoin this long before the leader marks its former self Down. */
 const rejoinSlackMs = 60_000;
 
-/** Nodes with the hostname of a lost home, that joined after it was lost. */
+/** The nodes that have the hostname of the volume's *home*, the node that stores it, and joined after that was lost. */
 export function rejoinedNodes(view: View, row: Volume): readonly Node[] {
   const former = view.table("node").get(row.home);
   if (row.home === "" || (former !== undefined && former.status?.state !== NodeState.DOWN)) return [];
@@ -31,11 +31,12 @@ export function isNewerNamesake(view: View, row: Volume, node: Node): boolean {
   );
 }
 
-/** Whether the copy's disk lacks a stamp that the home had written. */
+/** Whether the copy's disk has an older stamp than the home last reported, as after a restore from a disk image. */
 export function isFromEarlierDisk({ copy }: Volume, { diskStamp }: VolumeCopy): boolean {
   return diskStamp !== undefined && diskStamp < (copy?.diskStamp ?? 0);
 }
 
+/** Whether the node is known to be another machine: it has a stale copy of its own, or has run beside the home. */
 function isOtherHost(row: Volume, { id, namesakes }: Node): boolean {
   return staleNodesOf(row).includes(id) || namesakes?.ids.includes(row.home) === true;
 }

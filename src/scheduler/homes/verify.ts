@@ -39,7 +39,10 @@ export interface HomeAnswer {
   readonly wasUsed: boolean;
 }
 
-/** `isNamed`: a service names the data now. */
+/**
+ * The state to record for the home's copy. `isNamed`: a service's spec mounts the data. OPTIONAL means that a task may
+ * start without it. Undefined: it is too early to tell.
+ */
 export function verifiedCopy(view: View, row: Volume, answer: HomeAnswer, isNamed: boolean): HomeCopy | undefined {
   const { copy, isRemoved, wasUsed } = answer;
   // A *mark* is an ID that tells a volume from a later one with the same name.
@@ -50,7 +53,7 @@ export function verifiedCopy(view: View, row: Volume, answer: HomeAnswer, isName
   // such as /run/php, which is gone after each reboot.
   const mayBeAbsent =
     isRemoved || !isDataSource(row.id) || (mayStartEmpty(row) && !(wasUsed && isNamed && !awaitsFiles));
-  // An earlier release did not note when the last service left.
+  // A row from an older Skep version has no state. If no service mounts its data, a missing copy is no loss.
   const isOldOrphan = row.copy === undefined && !isNamed;
   if (copy === undefined) {
     if (mayBeAbsent || isOldOrphan) return { ...optionalCopy, isAbsent: true };
@@ -137,9 +140,11 @@ export function withOlderCopy(
   if (node && isNewerNamesake(view, row, node)) return { row: dated };
   // A program may give a new file an old modification time. A deletion matters only if a backup has undone it.
   const times = [usage?.lastWrite, usage?.lastChange, sinceMs > 0 ? usage?.lastDirectoryChange : undefined];
+  // These times are by the node's clock. Its offset from the leader's is the difference between the two write times.
   const skewMs = (writtenMs ?? 0) - millis(usage?.lastWrite);
   const changedMs = Math.max(...times.map((time) => millis(time))) + skewMs;
   const isNewer = changedMs > sinceMs;
+  // A copy that could not be searched completely counts as having writes of its own.
   if (isNewer || usage === undefined || usage.isPartial)
     return { row: examined(true), warning: lossWarning(view, examined(true), isNewer && sinceMs > 0) };
   // A running container may still write, so its copy stays unexamined.

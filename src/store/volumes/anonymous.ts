@@ -44,7 +44,8 @@ export function anonymousVolumesOf(
   const isFollowed = hasOneTask(spec) && tasks.some((task) => isWanted(task) && unnamedVolumesOf(task).length > 0);
   const seen = imagePathsOf(view, service, spec, tasks);
   const kept = keptMountsOf(withKeptVolumes(view, spec));
-  // Until a task has shown otherwise, Skep expects to keep a mount without a source.
+  // A volume that Skep retains for the next task (`kept`) is not anonymous here. If the service retains volumes, a path
+  // counts as anonymous only once a task has reported an anonymous volume there.
   const mayKeep = keepsUnnamed(spec);
   const isAnonymous = (path: string): boolean =>
     !mountAt(kept, path) && (!mayKeep || [...seen, ...tasks.flatMap(reportedPaths)].includes(path));
@@ -55,7 +56,7 @@ export function anonymousVolumesOf(
       continue;
     }
     const { source, target } = mount;
-    // A source that differs by node or by task stands for itself.
+    // The named volume of each slot. A template that differs by node or by task cannot be expanded, and stays as it is.
     const ids = new Set(
       slotsOf(view, service, tasks).map((slot) => fixedSourceOf(spec, source, service.id, slot) || source),
     );

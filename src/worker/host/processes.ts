@@ -30,6 +30,7 @@ export async function processes(): Promise<readonly HostProcess[]> {
 
 export async function processOf(pid: number): Promise<HostProcess | undefined> {
   const stat = await read(pid, "stat");
+  // A line reads `PID (NAME) STATE PPID PGRP SESSION …`. The name may have spaces, so fields count from its `)`.
   const { 1: state = "", 2: parent, 4: session, 20: startTicks } = stat.slice(stat.lastIndexOf(")")).split(" ");
   return startTicks === undefined
     ? undefined

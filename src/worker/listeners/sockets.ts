@@ -58,6 +58,7 @@ export function targetPorts(published: readonly PortConfig[]): readonly string[]
     .map(({ protocol, targetPort }) => `${targetPort}/${protocol === PortProtocol.UDP ? "udp" : "tcp"}`);
 }
 
+/** Captures the local address, local port, remote port and state, in hex: `0: 0100007F:0050 00000000:0000 0A`. */
 const socketLine = /^ *\d+: ([0-9A-F]+):([0-9A-F]{4}) [0-9A-F]+:([0-9A-F]{4}) ([0-9A-F]{2}) /gm;
 const establishedState = "01";
 const listenState = "0A";

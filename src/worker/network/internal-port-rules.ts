@@ -25,6 +25,7 @@ export const internalPortChains: readonly BaseChain[] = [
       // The daemon's checks look like any program of root. They need only the task's answer to the first packet.
       `${isNew} meta skuid 0 ip length <= ${synBytesMax} ct mark set ${checkMark} accept`,
       `${isNew} drop`,
+      // After the first packet, a check may send only a reset, so it can carry no request.
       `ct mark ${checkMark} ct direction original tcp flags & rst == 0 drop`,
     ],
   },

@@ -41,6 +41,7 @@ export class NodeLocalNetworks {
       this.#mayHaveAny = true;
       this.#wake.notify();
       for (const network of networks) {
+        // During a migration, Docker's swarm may have a network of this name, so Skep's gets its ID appended.
         const name = present.get(network.id) ?? (isEngineShared?.() ? `${network.name}.${network.id}` : network.name);
         if (!present.has(network.id)) await engine.createNetwork(networkConfig({ ...network, name }), signal);
         names.set(network.name, name);

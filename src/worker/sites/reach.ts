@@ -36,8 +36,9 @@ export interface ReachModules {
 interface PortState {
   /** Of the first site with this port. */
   name: string;
+  /** `unreached`: no check has succeeded yet. `unreachable`: the checks have failed for `faultMs`. */
   reachability: "unreached" | "reached" | "unreachable";
-  /** `empty`: the balancer has no task. */
+  /** The latest result. `lost`: the connection got no response. `empty`: the balancer has no task. */
   last: ConnectOutcome | "empty" | undefined;
   failingSinceMs: number | undefined;
   /** Infinite during a check. */
@@ -130,6 +131,7 @@ export class Reach {
     const nowMs = this.#modules.clock.monotonic();
     this.#isChanged ||= state.reachability === "unreachable" && state.last !== outcome;
     state.last = outcome;
+    // Check as soon as the port has a task again, unless a check is under way.
     if (outcome === "empty" && Number.isFinite(state.dueMs)) state.dueMs = 0;
     state.failingSinceMs = outcome === "connected" ? undefined : (state.failingSinceMs ?? nowMs);
     if (state.failingSinceMs === undefined) this.#setReachability(state, "reached");

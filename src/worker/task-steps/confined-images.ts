@@ -13,9 +13,10 @@ export const confinedImagesStep: MakeTaskStep = (task, { engine }) => {
   if (!store || !stacks) return undefined;
 
   const check = async (image: string, auth: string): Promise<void> => {
-    // The managers have decided on a stored image.
+    // For an image that the managers store, they have already checked the deployer's rights.
     const owner = isNameOfStoredImage(image) ? undefined : await otherBuilder(image, stacks, store, task.waits);
     if (owner === undefined) return;
+    // Another stack has built it. A successful pull proves that the task may have this image anyway.
     await engine
       .pull(image, auth, () => {}, task.waits, task.assignment.spec?.container?.platform)
       .catch((error: unknown) => {

@@ -9,7 +9,9 @@ import type { MakeTaskStep } from "./task-step.ts";
 
 export const oomKillsStep: MakeTaskStep = (task, { clock, readLimitHits }) => {
   let counted = 0;
-  /** The limit hits before the kills of the next report. A restart resets the kernel's count. */
+  /**
+   * How often the container had hit its memory limit at the last kill. A restart, with a new PID, resets that count.
+   */
   let known = { pid: 0, hits: 0 };
   let timer: Timer | undefined;
 
@@ -17,7 +19,7 @@ export const oomKillsStep: MakeTaskStep = (task, { clock, readLimitHits }) => {
     const { status, container, isWanted } = task;
     const { observed } = container;
     if (!isWanted || !status.container || status.state > TaskState.RUNNING) return;
-    // An inspect that is under way is no sign of an end.
+    // Another PID, or none, means that the kill ended the container. With a `kind`, no inspect result is at hand.
     if (!("kind" in observed) && pidOf(observed) !== pid) return;
     const before = status.container.oomKills;
     const lastAt = wallTime(clock.now());
@@ -36,7 +38,7 @@ export const oomKillsStep: MakeTaskStep = (task, { clock, readLimitHits }) => {
       counted = task.oomEvents;
       if (pid === undefined) return undefined;
       let isHostFull = false;
-      // The kills of this time share one report.
+      // Wait to see whether the container survives. Kills that come meanwhile go into the next report.
       timer = clock.after(survivedMs, () => {
         timer = undefined;
         report(pid, events, isHostFull);

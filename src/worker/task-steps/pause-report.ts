@@ -51,6 +51,7 @@ export const pauseReportStep: MakeTaskStep = (task, { clock, quiesced, log }) =>
         forget();
         if (status.err === pausedError && state.kind === "running" && state.health !== "unhealthy") report(undefined);
       } else if (status.container?.health === undefined) {
+        // A pause that a user has requested through Skep needs no grace period.
         if (hasLasted || task.isPauseRequested) report("unhealthy");
         else if (!hasProbe) lookLater();
       }

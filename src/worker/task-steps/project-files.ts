@@ -80,7 +80,8 @@ class SyncedFiles implements TaskStep {
     this.#modules = modules;
     const { status, memo } = task;
     this.#isUnchecked = this.#isLive && status.state >= TaskState.STARTING;
-    // The stored memo of a running task may lack the order.
+    // `order` ranks the claim among those of other tasks. If the task's local record lacks it, its start time stands
+    // in.
     const runningSince = status.state === TaskState.RUNNING ? status.timestamp : undefined;
     const order = memo.filesOrder ?? (runningSince && millis(runningSince));
     if (this.#isUnchecked && order !== undefined) this.#addClaim(order);

@@ -21,7 +21,7 @@ export interface TaskRequestModules {
 }
 
 const pathsShownMax = 3;
-/** Nobody expects these files to last. The last two are those that the engine and Skep add. */
+/** Files that nobody expects to last, as in /tmp or /var/log. The engine and Skep add the last two themselves. */
 const disposable =
   /^(\/var)?\/(tmp|run|cache|log|lock)(\/|$)|\/(__pycache__|\.cache)(\/|$)|\.pid$|\/docker-init$|^\/\.skep-socket/;
 
@@ -31,6 +31,7 @@ export async function signalTasks(
   signal: AbortSignal,
 ): Promise<SignalAnswer> {
   const act = async (task: LocalTask): Promise<void> => {
+    // A *hold* keeps a container that a user has stopped from being restarted. Without it, the task starts it again.
     if (action === "start") return releaseHold(task);
     const { id = "", state } = (await engine.inspect(task.name, signal)) ?? {};
     if (state?.kind !== "running" && state?.kind !== "paused") return;

@@ -11,6 +11,7 @@ export async function requireOwnDirectories({ data }: TaskAssignment, files: Hos
   const known = new Map<string, Promise<string>>();
   const realPathOf = (path: string): Promise<string> =>
     known.getOrInsertComputed(path, () => withoutLinks(path, files));
+  // Each entry pairs a directory of this task with one that `service`, its counterpart in another stack, writes.
   for (const { own, other, service } of data?.rivalFolders ?? []) {
     const mine = await realPathOf(own);
     if (mine === own) continue;

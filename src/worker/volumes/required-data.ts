@@ -19,6 +19,7 @@ export async function requireData(
   modules: RequiredDataModules,
   signal: AbortSignal,
 ): Promise<void> {
+  // A *mark* is the ID that tells a volume from a later one with the same name. It is empty if the leader knows none.
   for (const [id, mark] of Object.entries(task.data?.required ?? {})) {
     const fault = isBindDirectory(id)
       ? await directoryFault(id, modules)

@@ -60,7 +60,7 @@ export class WriteGate {
     return this.#tasks.has(task) ? this.#outside?.list(signal) : undefined;
   }
 
-  /** Undefined: the task may start. The caller must count as writing before it awaits anything. */
+  /** Undefined: the task may start. The caller must then set its `writerState` before any await, or two could start. */
   blockerFor(task: GatedTask): StartBlocker | undefined {
     if (!this.#tasks.has(task)) return undefined;
     const own = this.#writerOf(task);

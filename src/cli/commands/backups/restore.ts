@@ -84,6 +84,7 @@ export const restore = verb({
     const [, path] = args;
     // This only validates --at and --snapshot, before any request is sent.
     if (flags.release === undefined) snapshotQuery(flags, io.now());
+    // If the argument names a project instead of a volume, these are the project's volumes.
     const ofProject = await backupsOfProject(volume, client);
     if (ofProject) {
       const given =

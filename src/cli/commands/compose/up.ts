@@ -33,6 +33,7 @@ export async function up(given: ComposeCall<typeof upFlags>): Promise<number> {
     await deployProject(flags["no-start"] ? "create" : "up", call, overrides);
     return 0;
   }
+  // With a flag such as --abort-on-container-exit, an interrupt during the deploy also stops the services.
   const aborts = abortFlags.some((name) => flags[name]);
   // CI cancels a job with SIGTERM.
   const onInterrupt: Io["onInterrupt"] = (callback, signals = ["SIGINT", "SIGTERM"]) =>

@@ -45,7 +45,7 @@ export const rebalance = verb({
   },
 });
 
-/** A named service that stays for one of these reasons is an error, because the user must ask again. */
+/** If a service on the command line is skipped for one of these temporary reasons, the command fails. */
 const tryLater = ["updating", "not-running", "held"];
 
 function planText({ Moves, Complete, Staying }: PlannedRebalance, isNamed: boolean): string {

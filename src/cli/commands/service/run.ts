@@ -33,6 +33,7 @@ export const run = verb({
     if (service === "") throw new CliError("the service name must not be empty");
     const command = await commandBody(flags, words, io);
     const { entrypoint } = flags;
+    // `--entrypoint ""` drops the service's entrypoint, so the command takes its place.
     const replaced =
       entrypoint === "" ? { Entrypoint: command.Cmd, Cmd: [] } : { Entrypoint: entrypoint && [entrypoint] };
     const body = { ...command, ...replaced, ShareData: flags["share-data"], PrivateWrites: flags["private-writes"] };
@@ -42,7 +43,7 @@ export const run = verb({
     const session = new RunSession({ ...created, mayDiscard: true }, { client, io });
     const code = await session.run();
     if (code !== 0 && !command.Tty) io.stderr.write(readOnlyNotice(answer));
-    // A node cannot make every volume read-only.
+    // A node cannot make every anonymous volume read-only. If the command wrote to one, those writes were discarded.
     if (code === 0 && answer.ReadOnlyAnonymous && session.hasDiscarded)
       throw new CliError("the service did not get all writes of the command. To accept that, use --private-writes");
     return code;

@@ -28,7 +28,7 @@ export const update = verb({
     for (const warning of answer.Warnings ?? []) io.stderr.write(`${warning}\n`);
     io.stdout.write(`${name}\n`);
     if (flags.detach === true) return undefined;
-    // The label of canaries asks for a rollback.
+    // A rollback that only Skep's defaults cause always fails the command. With canaries, the user has asked for it.
     const hasCanaries = request.spec.Labels?.[canaryCount.name] !== undefined;
     const onRollback = !hasCanaries && rollsBackUnasked(request.spec) ? "fail" : asked;
     const wait = { id: request.service.ID, name, quiet: flags.quiet ?? false };

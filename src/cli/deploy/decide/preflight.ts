@@ -16,8 +16,10 @@ export function preflight({ stack }: Selection, request: DeployRequest, snapshot
   const { flags } = request;
   const { members, record, volumes } = snapshot;
   const { "resolve-image": resolve = "always" } = flags;
+  // What stands in the way of taking over from containers that Docker Compose runs for this project.
   const handover = handoverFindings(stack.name, snapshot.composeContainers);
   const networks = networkFindings(stack, request, snapshot.networks);
+  // External volumes that seem to be missing, but may be on a node that did not respond.
   const silent = isCompose(request) ? [] : silentVolumes(stack, members, volumes);
   const refusals = [
     !resolveImageModes.includes(resolve) &&

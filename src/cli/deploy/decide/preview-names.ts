@@ -42,6 +42,7 @@ export function withOwnHostname(spec: ServiceSpec, stack: string): ServiceSpec {
   const name = spec.TaskTemplate.ContainerSpec?.Hostname;
   if (!name || name.startsWith(stack) || sharedNetworksOf(spec, stack).length === 0) return spec;
   const Hostname = `${stack}-${name}`;
+  // A template such as `{{.Task.Slot}}` cannot be an alias, and must not be cut.
   if (name.includes("{{")) return withContainer(spec, { Hostname });
   const Networks = (spec.TaskTemplate.Networks ?? []).map((each) =>
     each.Aliases?.length ? { ...each, Aliases: [...new Set([...each.Aliases, name])] } : each,

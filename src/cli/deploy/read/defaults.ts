@@ -6,7 +6,7 @@ import type { Client } from "../../client.ts";
 import { type ProjectRecord, readRecord } from "../record.ts";
 import { listMembers } from "./members.ts";
 
-/** `record` counts only for a stack without services. */
+/** The services' labels decide. After `down` no service is left, so the managers' `record` of the project decides. */
 export function defaultsOf(services: readonly Service[], record?: ProjectRecord): Defaults {
   const hasLabel = services.some(({ Spec }) => Spec.Labels?.[defaultsLabel] === "compose");
   return hasLabel || (services.length === 0 && record?.hadDefaults) ? "compose" : "swarm";
@@ -22,7 +22,10 @@ export async function deployedDefaults(stack: string, client: Client): Promise<D
   }
 }
 
-/** Only an `up` of the whole project changes the defaults of an existing stack, because it lists all that follows. */
+/**
+ * Only an `up` of the whole project changes the defaults of an existing stack, because it shows the user what that
+ * changes. A command for single services keeps them.
+ */
 export async function defaultsForPart(project: string, client: Client): Promise<Defaults> {
   const members = await listMembers(project, client);
   return members.length > 0 ? defaultsOf(members) : "compose";

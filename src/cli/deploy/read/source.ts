@@ -19,7 +19,8 @@ export async function readSource(directory: string, io: Io): Promise<StackSource
     git("rev-list", "--first-parent", "--max-parents=0", "HEAD"),
   ]);
   const [isShallow, prefix = ""] = location?.split("\n") ?? [];
-  // The oldest commit of a shallow clone is not the first. One repository may hold several projects.
+  // A repository is known by its remote and by its first commit, which a shallow clone lacks. Each is hashed with the
+  // project's subdirectory, because one repository may hold several projects.
   const marks = isShallow === undefined ? [] : [remote && repositoryPath(remote), isShallow === "false" && roots];
   return {
     Directory: directory,

@@ -28,7 +28,7 @@ export class Tunnel {
   #bridge: Promise<string> | undefined;
   #opening: Promise<string> | undefined;
 
-  /** `local` is a free path, and the start of another. */
+  /** `local` is an unused path for the forwarded socket. The fallback listens on that path plus `-stdio`. */
   constructor(connection: Connection, address: SshAddress, local: string, signal: AbortSignal) {
     this.#connection = connection;
     this.#address = address;
@@ -49,6 +49,7 @@ export class Tunnel {
     const { path, maySudo } = this.#address;
     this.#isForwarded ??= this.#connection.forward(this.#local, path);
     if ((await this.#isForwarded) && (await answers(this.#local))) return this.#local;
+    // Forwarding has failed. Ask the host why, also with sudo if that is allowed, and fall back to its docker CLI.
     const diagnose = async (before: readonly string[]): Promise<string> =>
       (
         await this.#connection.run([...before, "sh", "-c", diagnosis, "sh", path], { signal: this.#signal })

@@ -44,12 +44,13 @@ export function decideStarts(view: View, owner: string, held: readonly Task[]): 
   if (all.some(({ phase }) => phase)) return advance(all, ready);
   const needed = new Set(ready.flatMap(({ needs }) => [...needs]));
   if (needed.size === 0) return undefined;
-  // A point that another service has skipped gives way.
+  // Request a point for each needed volume. It replaces an entry without a snapshot, which another service has skipped.
   return { points: [...all.filter(({ volume }) => !needed.has(volume)), ...newPoints(view, [...needed].sort())] };
 }
 
 function waitingOf(view: View, held: readonly Task[], points: readonly RestorePoint[]): readonly Waiting[] {
   const taken = new Set(points.flatMap(({ volume, phase, at }) => (at && !phase ? volume : [])));
+  // The volumes that Skep can save, and that have no finished point yet.
   const open = held.length > 0 ? savedVolumesOf(view).difference(taken) : new Set<string>();
   return held.flatMap((task) => {
     const service = view.table("service").get(task.serviceId);
@@ -73,12 +74,16 @@ function advance(all: readonly RestorePoint[], ready: readonly Waiting[]): Start
     const lacking = ready.flatMap(({ task, needs }) => (needs.has(failed.volume) ? task : []));
     return { points: earlier, rejected: { tasks: lacking, error: failureText(failed) } };
   }
+  // No task waits for this request any more, so its points are dropped.
   if (tasks.length === 0) return { points: earlier };
   const inPhase = (phase: PointPhase | undefined) => [...earlier, ...request.map((each) => ({ ...each, phase }))];
+  // Step 4: `at` is the time of a point's snapshot.
   if (request.every(({ at }) => at)) return { points: inPhase(undefined), holds: { tasks, next: "released" } };
   if (!request.every(({ phase }) => phase === "prepared")) return undefined;
+  // Step 2: all points are prepared, so the tasks are marked as prepared too.
   const unaware = tasks.filter(({ startHold }) => startHold === "preparing");
   if (unaware.length > 0) return { holds: { tasks: unaware, next: "prepared" } };
+  // Step 3: a desired state beyond READY means that the orchestrator wants a new task to run.
   return tasks.some(({ desiredState }) => desiredState > TaskState.READY) ? { points: inPhase("due") } : undefined;
 }
 

@@ -68,6 +68,7 @@ export class SnapshotCatalog {
     if (id) return [point];
     // A point must be usable while the target is down.
     const backups = await this.snapshotsOf(volume, signal).catch(() => []);
+    // A backup wins if it lies between the point and the requested time.
     const isCloser = ({ timeMs, isUnconfirmed, kind }: BackupSnapshot): boolean =>
       kind === "files" && !isUnconfirmed && timeMs > point.timeMs + samePointMs && timeMs <= (atMs ?? 0);
     return backups.some(isCloser) ? backups : [point];
@@ -75,6 +76,7 @@ export class SnapshotCatalog {
 
   /** Chooses a snapshot. If none fits, the error names the directory that has the volume's earlier backups. */
   choose(id: string, snapshots: readonly BackupSnapshot[], choice: SnapshotChoice): BackupSnapshot {
+    // Only a restore point has a pool, and `candidates` has already chosen it.
     if (snapshots[0]?.poolNodeId) return snapshots[0];
     try {
       if (!isDefault(choice)) return chooseSnapshot(snapshots, choice, wordsFor(id));

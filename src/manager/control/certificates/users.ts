@@ -10,7 +10,7 @@ interface Named {
   readonly name: string;
 }
 
-/** Also those that an automatic rollback would bring back. */
+/** The HTTPS routes that use this secret, including those that an automatic rollback would bring back. */
 export function certificateUsers(view: View, { kind, name }: Named): readonly ServiceClaim[] {
   return kind === "secret" ? otherClaims(view, "").filter(({ secret, isPlain }) => secret === name && !isPlain) : [];
 }

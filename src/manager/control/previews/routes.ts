@@ -43,7 +43,7 @@ function sharesNetwork(view: View, asked: ServiceSpec, stored: ServiceSpec): boo
 }
 
 /**
- * Whether the path has what tells the preview's name from that of the other stack, or else its number. Nobody requests
+ * Whether the path names the preview: in full, by the words that the other stack lacks, or by number. Nobody requests
  * such a path by accident: beside `shop`, the preview `shop-pr-42` may serve `/pr-42`, `/pr/42` and `/preview/42`.
  */
 function namesPreview(path: string, preview: string, other: string): boolean {

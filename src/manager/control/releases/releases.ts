@@ -82,6 +82,7 @@ export class Releases {
     const token = newId(random);
     const answer = await writes.once(requestId, (tx) => {
       const denial = takeLock(tx, name, request, token, clock.now());
+      // A deploy that a hold rejects is recorded as refused, although it has sent nothing.
       if (denial && "held" in denial && !isRemoval) {
         recordUnsent(tx, name, { ...origin, release: 0 }, clock.now());
         markRefusal(tx, name, true);

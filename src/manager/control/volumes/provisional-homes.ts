@@ -1,4 +1,4 @@
-// Gives a home to the data in a checkout on a server, so that backups can save it. Such a directory had files before
+// Records a *home* node for the data in a checkout on a host, so backups can save it. Such a directory had files before
 // Skep mounted it, and its task may run on any node that has it. The home therefore lasts only while no other node does.
 // checkout-writes.ts has the rules for a directory that a task has written.
 
@@ -86,6 +86,7 @@ export async function updateProvisionalHomes(modules: Modules): Promise<void> {
     for (const directory of directoriesToCheck(tx)) {
       const { id, row, mounted } = directory;
       const writes = found.get(id);
+      // Skip a directory that was not searched, or whose data is on its way to a node or has yet to be verified.
       if (writes === undefined || row?.move || row?.arrival || row?.isUnverified) continue;
       if (recordWrites(tx, directory, responses, writes)) continue;
       if (row) review(tx, directory, row, responses, writes);

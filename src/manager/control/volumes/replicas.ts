@@ -101,6 +101,7 @@ function findingsOf(view: View, spec: ServiceSpec, before: ServiceSpec | undefin
     // The home of another service's data binds every replica.
     const hasOwnHome = hasFirmHome(view, id) && row?.service === service;
     const nodes = wanted.includes(id) ? nodesWithCopies(view, spec, id) : [];
+    // Two cases are refused: the data lives on one node, which a new replica may miss, or it is already split up.
     if (known.includes(id) || !(hasOwnHome || nodes.length > 1)) return [];
     if (nodes.length < 2) {
       const text = `the ${dataName(id)} is on ${nodeNameById(view, row?.home ?? "")}, so a replica of ${service} on another node would start without its files`;
@@ -119,7 +120,9 @@ function idsToShare(view: View, spec: ServiceSpec): readonly string[] {
   const isCompose = keepsContainers(spec);
   const writers = dataWriters.of(spec);
   if (!(writers === "many" || (isCompose && writers === undefined)) || hasDerivedReplicas(spec)) return [];
+  // The user has decided already: for one node, for separate nodes (as with a host port), or for separate copies.
   if (asksForOneHome(spec) || whyReplicasSpread(spec) || hasChosenPrefer(spec, view.cluster)) return [];
+  // The data must be recorded as living on one node for good, or be a named volume of a Compose project.
   return idsOf(spec).filter((id) => hasFirmHome(view, id) || (isCompose && !isBindDirectory(id)));
 }
 

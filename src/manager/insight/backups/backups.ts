@@ -147,6 +147,7 @@ function stateOf(plan: BackupPlan, nowMs: number): BackupStatus["State"] {
   const { record, pattern } = plan;
   if (pattern && record.failure) return "failed";
   if (lateSinceMs(record, pattern, nowMs) !== undefined) return "late";
+  // The volume may have lost its data, as when it was emptied, and no user has confirmed its new content yet.
   if (hasUnconfirmedData(plan)) return "unconfirmed";
   if (record.check?.failure || record.check?.restoreTest?.failure) return "check failed";
   if (record.last === undefined) return "none";

@@ -33,6 +33,7 @@ export function siteChanges(view: View, service: Service): readonly SiteChangeMa
     .map(([Revision, atMs]) => ({ Time: toSeconds(atMs), Revision }))
     .filter(({ Revision }) => !released.some((each) => each.Revision === Revision));
   const marks = [...released, ...others].sort((a, b) => a.Time - b.Time);
+  // A rollback can return to an earlier revision without making a new one, so it gets a mark of its own.
   const rolledBackAt = service.rolledBack && service.updateStatus?.completedAt;
   if (!rolledBackAt || marks.at(-1)?.Revision === service.revision) return marks;
   return [...marks, { Time: toSeconds(millis(rolledBackAt)), Revision: service.revision, RolledBack: true }];

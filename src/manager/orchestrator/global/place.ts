@@ -23,7 +23,10 @@ export function nodeEligibility(context: ServiceContext, node: Node | undefined)
   return mayBegin ? "wanted" : "kept";
 }
 
-/** Whether a task that ended there may be followed by another. For a global service, only where one is wanted. */
+/**
+ * Whether a task that ended on the node may be replaced. For a global service, the node must still want one, unless the
+ * task is a sidecar, which runs wherever its `ownerTask` does.
+ */
 export function mayReplaceOn(context: ServiceContext, nodeId: string): boolean {
   return (
     !isGlobal(context.spec) ||

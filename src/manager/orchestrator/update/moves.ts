@@ -25,6 +25,7 @@ export function failedMove(context: ServiceContext, slots: readonly SlotProgress
   return undefined;
 }
 
+/** The slot's volume that has to move because its *home*, the node that stores it, fails the new constraints. */
 function excludedVolume(context: ServiceContext, { slot }: Slot): Volume | undefined {
   const [volume] = context.volumesToMove(slot);
   const home = volume && context.node(volume.home);

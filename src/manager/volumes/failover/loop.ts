@@ -72,7 +72,10 @@ export class FailoverLoop extends LeaderLoop<Modules> {
     if (this.#exchanges.size > 0) return lookMs;
   }
 
-  /** A node that says it has leases may have missed their end, and needs that order too. */
+  /**
+   * Keeps one *exchange*, a loop of lease messages, with each node that is part of a lease. A node that only says it
+   * has leases gets one too, because it may have missed their end.
+   */
   #reconcileExchanges(): void {
     const { store } = this.modules;
     const leased = [...store.table("standby").all()].flatMap(({ lease }) => (lease ? [lease.home, lease.witness] : []));

@@ -1,4 +1,4 @@
-// Decides which standbys may take over by themselves. Pure.
+// Decides which standbys may take over by themselves. A *standby* is a copy of a storage pool on another node. Pure.
 
 import type { Standby } from "../../../gen/skep/v1/standby.ts";
 import { dataName, failoverManagersMin } from "../../../model/index.ts";
@@ -13,6 +13,7 @@ export interface Wish {
   readonly fault: string;
 }
 
+/** The volumes and directories whose services ask for automatic failover with a label. */
 const labelledData = derived((view) => {
   return new Set(poolPlansOf(view).flatMap(({ row, wantsFailover }) => (wantsFailover ? row.id : [])));
 });

@@ -26,7 +26,7 @@ const startMaxMs = 10 * 60_000;
 
 export type ArrivalDecision = { readonly kind: "wait" | "over" } | { readonly kind: "return"; readonly reason: string };
 
-/** The slots that must run again. A task that failed at home proves nothing about another node. */
+/** The slots that run before the move, and so must run after it. One that was already failing proves nothing. */
 export function runningSlots({ users, home }: Group): readonly MovedSlot[] {
   return users
     .filter(({ spec, task }) => task?.nodeId === home && stateOf(task) === TaskState.RUNNING && !isJob(spec))

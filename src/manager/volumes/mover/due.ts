@@ -18,7 +18,7 @@ const startWaitMs = 2 * 60_000;
 const movesPerNodeMax = 2;
 
 export interface DueMoves {
-  /** Whether a volume must leave its home. */
+  /** Whether a volume must leave its *home*, the node that stores it. */
   readonly isWaiting: boolean;
   /** The volumes that may try to move now, one for each slot. A service moves one slot at a time. */
   readonly ready: readonly Volume[];
@@ -52,7 +52,7 @@ function mayHaveHomes(view: View, spec: ServiceSpec, serviceId: string): boolean
   return localDataOf(spec, serviceId, 1).some(({ id, isOnlyCopy }) => isOnlyCopy || view.table("volume").get(id));
 }
 
-/** Whether the failure is older than the service's update, so that the update has yet to get its answer. */
+/** Whether the move failed before the service's update began. That update then still deserves an attempt. */
 export function isBeforeUpdate({ failure }: Volume, service: Service): boolean {
   return millis(failure?.at) < millis(service.updateStatus?.startedAt);
 }

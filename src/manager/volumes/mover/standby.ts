@@ -1,6 +1,6 @@
-// Moves data to its standby, which needs only the changes since the last cycle.
+// Moves data to its *standby*: a copy on another node that each *cycle* updates, and so lacks only the latest changes.
 //
-// A promotion replaces a whole pool, so the move must have all of its members. Other data of the same tasks, such as an
+// The standby takes over a whole storage pool, so the move must have all its volumes. The tasks' other data, such as an
 // anonymous volume, is copied as usual.
 
 import { messageOf, SwarmError } from "../../../base/index.ts";

@@ -24,6 +24,7 @@ export function archiveSource(
       const head = readArchiveHead(upload.head);
       const refusal = head && archiveRefusal(head);
       if (refusal) throw new SwarmError("InvalidArgument", refusal);
+      // Only Skep's own archives have a checksum, and say which user ID mapping (userns-remap) their owners assume.
       if (archive.isVerified) requireIdMapping(archive.idMapping);
       const warnings = [
         ...(archive.isVerified ? [] : ["the archive is not from Skep and has no checksum, so damage may go unnoticed"]),

@@ -44,7 +44,10 @@ export async function convertDirectory<T>(
   }
 }
 
-/** Lends a home to a directory that has none, because only a row can keep tasks stopped. */
+/**
+ * Records the node as the directory's *home* if it has none, because only that record can keep its tasks stopped. A
+ * failure deletes the record again.
+ */
 async function withHome<T>(
   { directory, nodeId }: Conversion,
   work: () => Promise<T>,

@@ -41,6 +41,7 @@ export class Export {
   }
 
   async #sendData(): Promise<Outcome> {
+    // `confirm` throws if the stack has changed since the export began.
     const { data, isStopped, confirm } = this.#request;
     try {
       await this.#prepareCopies();
@@ -71,6 +72,7 @@ export class Export {
   async #prepareCopies(): Promise<void> {
     for (const [to, sources] of Map.groupBy(this.#request.data, ({ nodeId }) => nodeId)) {
       const sum = { bytes: 0, files: 0 };
+      // A copy that can be cloned shares its blocks with the volume, so it needs only inodes.
       for (const source of sources) {
         await this.#step(source, { step: TransferStep.CHECK });
         const { size } = await this.#step(source, { step: TransferStep.SCAN });

@@ -23,6 +23,7 @@ export async function adapt(
 ): Promise<void> {
   if (!isRunning) return;
   for (const { ip, mac } of endpoints) if (mac !== macOf(ip)) await host.changeMac(namespace, mac, macOf(ip));
+  // Skep's name server listens on each gateway. The container needs one of them, so the first is added if it has none.
   const missing = gateways.some((gateway) => nameservers.includes(gateway)) ? undefined : gateways[0];
   if (resolvConf === undefined) return;
   // dns/shadowing.ts adds the search domain, but only while all networks of the container are overlay networks.
@@ -31,6 +32,7 @@ export async function adapt(
 }
 
 const mark = "# Skep: names of overlay networks";
+/** Matches the mark and the `nameserver` line after it, unless that has a loopback address such as the engine's. */
 const added = new RegExp(`^${mark}\\n(nameserver (?!127\\.).*\\n)?`, "gm");
 
 /** A resolv.conf with this server first, and without the server that Skep added before. */

@@ -10,8 +10,8 @@ export interface InternalFrontend {
 }
 
 /**
- * The frontends of a site's internal ports. A side without tasks gets those of the other side, because a proxy learns
- * of a promotion later than the balancer.
+ * The frontends of a site's internal ports. Canaries and old tasks are two *sides*, each with its own port. A side
+ * without tasks gets those of the other side, because a proxy learns of a promotion later than the balancer.
  */
 export function internalFrontends(
   ports: readonly HiddenPort[],
@@ -38,6 +38,7 @@ export function internalFrontends(
 
 /** While an update changes the port of a route, the old tasks get their requests on the old port. */
 function ownPort(target: number, targets: readonly number[], own: readonly number[]): number {
+  // The task's `own` ports that are no target any more pair up, in order, with the targets that the task lacks.
   const place = targets.filter((each) => !own.includes(each)).indexOf(target);
   return own.filter((each) => !targets.includes(each))[place] ?? target;
 }

@@ -130,6 +130,7 @@ export class FirewallMonitor {
     ];
     return (kind) => [
       ...closedNftChains(ruleset, deviceOf(kind))
+        // With iptables-nft, this is iptables' own FORWARD chain, which `inIptables` covers.
         .filter((chain) => this.#isLegacy || chain !== "ip filter FORWARD")
         .map((name) => `the nft chain ${name}`),
       ...inIptables,

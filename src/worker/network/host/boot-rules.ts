@@ -13,7 +13,9 @@ export class BootRules {
     this.#path = `${dataDir}/boot.nft`;
   }
 
-  /** Writes in the background, because a bad disk must not hold up the network. The next call repeats a failure. */
+  /**
+   * Writes in the background, because a bad disk must not hold up the network. The next call retries a failed write.
+   */
   save(ports: HostPorts | undefined): void {
     const text = ports ? bootText(ports) : "";
     if (text === this.#saved) return;

@@ -89,6 +89,7 @@ export class Scout {
   /** A used scout is replaced. WireGuard remembers its latest timestamp, and would ignore nodes with an earlier clock. */
   async #listScout(key: string, isWanted: boolean, sessions: ReadonlyMap<string, Session>): Promise<void> {
     const session = sessions.get(key);
+    // Nothing is to be done if a wanted scout is listed and still unused, or if an unwanted one is absent.
     if (isWanted ? session?.receivedBytes === 0 : session === undefined) return;
     for (const batch of setScout(key, isWanted)) await this.#modules.call(batch);
   }

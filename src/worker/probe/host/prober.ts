@@ -20,6 +20,7 @@ export class Prober {
 
   async run(request: ProbeRequest): Promise<ProbeResult> {
     try {
+      // In the host's network, another program may listen on the port. Its response must not pass the probe.
       const owner = request.sharesNetwork ? await this.#owners.of(request) : "container";
       if (owner !== "container") return resultOf(owner === "none" ? "refused" : "foreign", request);
     } catch (error) {
@@ -39,6 +40,7 @@ async function probe(request: ProbeRequest): Promise<Finding> {
   const late = new AbortController();
   const timeout = stopwatch.reaches(request.timeoutMs).then(() => late.abort());
   const socket = await network.connect(request, late.signal);
+  // A reset shows that the port took the connection, which is all that a plain TCP probe asks.
   if (socket === "reset") return isPlainTcp(request) ? "passed" : "closed";
   if (typeof socket === "string") return socket;
   let finding: Finding = "timeout";

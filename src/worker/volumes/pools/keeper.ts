@@ -69,6 +69,7 @@ export class PoolKeeper {
         if (startMs < (dueMs.get(name) ?? startMs)) continue;
         dueMs.set(name, Number.POSITIVE_INFINITY);
         void this.#takeIfChanged(name, signal).then((isDone) =>
+          // Half a tick early, so that the loop does not miss the minute. A postponed point is due at the next tick.
           dueMs.set(name, isDone ? startMs + periodMs - soonMs / 2 : 0),
         );
       }
@@ -94,12 +95,15 @@ export class PoolKeeper {
     const { mover, clock } = this.#modules;
     for (;;) {
       await sleep(clock, periodMs, signal);
-      // The next round tries again.
+      // Drops the expired restore points of data that has left its pool. After an error, the next round tries again.
       await mover.pools.expireFormer(clock.now()).catch(() => undefined);
     }
   }
 
-  /** A set-aside copy becomes an ordinary volume or directory, which a user can move, mount or delete. */
+  /**
+   * A *set-aside copy* is older data that a move or a restore has replaced. Outside the pool it becomes an ordinary
+   * volume or directory, which a user can move, mount or delete.
+   */
   async #moveAsidesOut(signal: AbortSignal): Promise<void> {
     const { mover, clock, random, log } = this.#modules;
     for (;;) {

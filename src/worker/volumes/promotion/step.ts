@@ -34,6 +34,7 @@ export async function promoteStandby(step: Step, modules: PromotionModules): Pro
     if (snapshot === undefined) throw new SwarmError("NotFound", "its standby no longer has that snapshot");
     const members = [order.volume, ...order.companions].map((name) => memberIn(snapshot, name));
     const promotion = { id: `${order.moveId}-${snapshot.epoch}-${snapshot.sequence}`, pool, snapshot };
+    // A repeated step skips the promotion if the pool's manifest already records it.
     if (modules.mover.memberOf(order.volume)?.promotion?.id !== promotion.id)
       await promote(promotion, members, step, modules);
     await copy.store({ ...index, epoch, isReceiving: false });
@@ -119,6 +120,7 @@ async function finish(members: readonly StandbyMember[], { signal }: Step, modul
     await mover.repair([id], signal);
     const aside = mover.memberOf(id)?.promotion?.aside;
     if (aside) asides[id] = aside;
+    // This label lists the project files that were deleted from the directory, so that they do not return.
     const state = isBindDirectory(id) && labels[syncStateLabel];
     const path = state && (await volumes.find(id, signal))?.mountpoint;
     if (state && path) await keepSyncStates([path], { labels: { [path]: state } }, modules);

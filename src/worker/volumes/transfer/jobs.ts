@@ -27,7 +27,9 @@ import type { SyncStateModules } from "./sync-state.ts";
 
 /** Longer than the leader waits for a silent node. */
 const leaseMs = 30_000;
-/** The remains of a move without a step between two sweeps are removed. */
+/**
+ * The time between two sweeps. A sweep removes the temporary copies of each move that had no step since the last one.
+ */
 const sweepMs = 60 * 60_000;
 
 export interface TransferJobsModules
@@ -119,6 +121,9 @@ export class TransferJobs {
     }
   }
 
+  /**
+   * Handles the leader's request for a step. The first one starts it. Each repeat renews its lease and gets a report.
+   */
   ordered(order: TransferOrder, orderer: OrderSession): void {
     const { jobId } = order;
     if (order.step === TransferStep.CANCEL) return this.#end(jobId, "the leader canceled the step");

@@ -26,6 +26,7 @@ export async function snapshotStep(step: Step, stepVolumes: StepVolumes, modules
     volumes.push(volume);
     snapshots.push((whileStill) => files.snapshot(volume, staging, own, whileStill));
   }
+  // Nothing is paused for a pass beside running tasks, or for one that only checks that no file has changed.
   if (order.quiesce === Quiesce.NONE || order.expectsIdle) {
     const results: StepResult[] = [];
     for (const snapshot of snapshots) results.push(await snapshot((work) => work(signal)));
@@ -34,6 +35,7 @@ export async function snapshotStep(step: Step, stepVolumes: StepVolumes, modules
   let outcome: QuiesceOutcome | undefined;
   let copiedAfterMs = 0;
   const results = await inOnePause(snapshots, async (work) => {
+    // Several nodes pause together for an export. None resumes its writers before all have copied.
     const untilAllCopied = order.sharesPause ? await joinOtherNodes(step) : undefined;
     const timed = async (own: AbortSignal) => {
       const value = await work(own);

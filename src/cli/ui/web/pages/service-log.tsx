@@ -23,6 +23,7 @@ export function ServiceLog({ board, id }: { board: Board; id: string }) {
   const lines = useMemo(
     () =>
       entries.flatMap((entry) => {
+        // An entry without a task is a notice about the log itself, for example that lines may be missing.
         if (entry.taskId === "")
           return (
             <div key={entry} class="long note warning">

@@ -64,6 +64,10 @@ async function factsOf(pool: Pool, member: StoredMember, isInTransfer: boolean):
   };
 }
 
+/**
+ * What is at the member's path: its `link` into the pool, nothing (`absent`), not even its parent (`orphaned`), a
+ * directory with at most placeholders such as .gitkeep (`blank`), or anything else (`files`).
+ */
 async function placeOf(path: string, data: string): Promise<MemberFacts["place"]> {
   const found = await lstat(path).catch(absent);
   if (found === undefined) return (await stat(dirname(path)).catch(absent)) ? "absent" : "orphaned";
@@ -96,6 +100,7 @@ async function carryOut(step: Repair, pool: Pool, member: StoredMember, log: Log
     case "dropOutgoing":
       return removeTree(side);
     case "dropFormer": {
+      // The original directory is deleted only if nothing has written to it since its files were copied into the pool.
       const sinceMs = member.copiedAtMs ?? 0;
       if (!(await hasChangedSince(former, sinceMs))) {
         // Deleting changes ctimes, so an interrupted deletion must not look like the original directory.

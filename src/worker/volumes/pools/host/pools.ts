@@ -164,6 +164,7 @@ export class HostPools implements Pools {
 
   async status(id: string, listsPoints: boolean): Promise<PoolStatus | undefined> {
     const fault = await this.repair(id).then(() => "", messageOf);
+    // `keptUntilMs` is set if the data has left the pool, and only its restore points remain there.
     const { pool, keptUntilMs } = this.#keeperOf(id) ?? {};
     if (!pool) return undefined;
     if (keptUntilMs) await pool.mount().catch(() => undefined);
@@ -219,6 +220,10 @@ export class HostPools implements Pools {
     return true;
   }
 
+  /**
+   * Ends a move into or out of a pool while the tasks are stopped: a last pass, then the path becomes a link or a
+   * directory.
+   */
   switch(id: string, requireIdle: () => Promise<void>, signal: AbortSignal, keepsPoints = false): Promise<void> {
     return this.#locked(id, async () => {
       const transfer = this.#transfers.get(id);
@@ -261,6 +266,7 @@ export class HostPools implements Pools {
     });
   }
 
+  /** For a restore: copies `source` into the pool, beside the member's files. `install` then swaps the two. */
   async stage(id: string, source: string, moveId: string, signal: AbortSignal): Promise<void> {
     const transfer = await this.#begin(id, moveId);
     const { pool, member } = this.#require(id);
@@ -317,6 +323,9 @@ export class HostPools implements Pools {
     await ids.reduceRight((inner, id) => () => this.#locked(id, inner), work)();
   }
 
+  /**
+   * The ID of the set-aside copy that this restore has left, or "" for none. Undefined: the restore is not installed.
+   */
   async installed(id: string, moveId: string): Promise<string | undefined> {
     await this.repair(id);
     const { pool, member } = this.#require(id);

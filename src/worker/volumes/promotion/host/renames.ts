@@ -1,4 +1,5 @@
-// The last steps of a promotion (live.ts), which each repair of a member carries out first.
+// Finishes a promotion (live.ts), which makes a standby's copy the data of a storage pool. Each repair of one of the
+// pool's volumes, its *members*, runs this first, because a crash may have come between the renames.
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -12,6 +13,7 @@ export async function finishPromotion(
 ): Promise<void> {
   const id = members.find(({ promotion }) => promotion)?.promotion?.id;
   if (id === undefined || !existsSync(join(mountPath, "promoted", id))) return;
+  // Under a lock, moves the old data from `live` to retired/ID unless it is empty, and then promoted/ID to `live`.
   const script = `exec 9<.; flock 9
     [ -e "promoted/$1" ] || exit 0
     mkdir -p -m 711 retired

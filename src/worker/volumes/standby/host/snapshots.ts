@@ -77,7 +77,10 @@ export class HostSnapshots extends PoolSnapshots {
     return join(this.#path, snapshotName(snapshot));
   }
 
-  /** Deletes a home's snapshots, so that the next cycle sends everything. It needs no free space on the disk. */
+  /**
+   * Frees space on the sending node by deleting its snapshots, so the next cycle sends everything. It works on a full
+   * disk.
+   */
   giveWay(): Promise<void> {
     this.interrupt(new SwarmError("Aborted", "its snapshot gave way to the application's data"));
     return this.exclusively(async () => {
@@ -87,6 +90,7 @@ export class HostSnapshots extends PoolSnapshots {
     }, never);
   }
 
+  /** Saves the index, and deletes the snapshots that it does not list. Undefined deletes them all, and the index. */
   async store(index: SnapshotIndex | undefined): Promise<void> {
     if (index) {
       await writeNote(`${this.#indexPath}.new`, index);
@@ -142,6 +146,7 @@ export class HostSnapshots extends PoolSnapshots {
     }
   }
 
+  /** Whether the snapshot is a subvolume with real directories, not links, for each of the pool's volumes. */
   async isIntact(snapshot: StandbySnapshot): Promise<boolean> {
     const root = this.pathOf(snapshot);
     const homes = snapshot.members.map(({ id }) => join(root, keyOf(id)));
@@ -151,6 +156,7 @@ export class HostSnapshots extends PoolSnapshots {
     return isIntact;
   }
 
+  /** Sums up one volume's files in the snapshot. `older` counts those that were last written by `atMs`. */
   async measure(snapshot: StandbySnapshot, member: string, atMs: number, signal: AbortSignal): Promise<Contents> {
     const sum = { bytes: 0, files: 0, older: 0, lastWriteMs: 0 };
     // A stream may rename the snapshot meanwhile, so its path is followed only in the sandbox.

@@ -167,6 +167,7 @@ export class HostVolumeFiles implements VolumeFiles {
           await addOtherNames(await baseListingOf(notes, order), join(notes, listing), signal);
         return { size: { bytes, files }, notes, changes, isUnchanged: changes?.files === 0 && changes.others === 0 };
       });
+      // With `expectsIdle`, nothing is paused or copied. The earlier copy is used only if no file has changed since.
       if (order.expectsIdle) return found;
       const listedMs = performance.now();
       if (isLive) await exposeLaterWrites(volume, signal);
@@ -187,7 +188,10 @@ export class HostVolumeFiles implements VolumeFiles {
     return digest === original ? { size, isUnchanged } : { incomplete };
   }
 
-  /** Empties a staging copy, and chooses its first pass. The copy is sparse if the node knows the request's parent. */
+  /**
+   * Empties a staging copy, and chooses its first pass. If the node still has the listing of the previous backup, the
+   * *parent*, the copy is sparse: it needs only the content of the files that have changed since.
+   */
   async #beginCopy(staging: EngineVolume, { order, signal }: Step): Promise<(pass: LocalPass) => Promise<void>> {
     await emptyDirectory(treePath(staging), signal);
     const parentId = order.parents[order.volume];
@@ -269,7 +273,10 @@ export class HostVolumeFiles implements VolumeFiles {
     return this.#notes.use(order, (notes) => describe("description", { volume, notes, signal, isLive: true }));
   }
 
-  /** Sets the time of the last access, as a read does. With code 123, a task has meanwhile replaced some path. */
+  /**
+   * Gives the changed files a new ctime, by setting their access time. xargs exits with 123 if a task has meanwhile
+   * replaced some path.
+   */
   touchChanged({ mountpoint: copy }: EngineVolume, { order, signal }: Step): Promise<void> {
     const names = ["--null", "--no-run-if-empty", `--arg-file=${inside.notes}/${listingName(order.pass)}.files`];
     const touch = ["touch", "-a", "--no-create", "--no-dereference"];
@@ -278,6 +285,7 @@ export class HostVolumeFiles implements VolumeFiles {
     );
   }
 
+  /** Lets a container fill the staging volume through a mount, and then makes those files the staging tree. */
   async whileMountable(staging: EngineVolume, work: () => Promise<void>): Promise<void> {
     await copyOwnerAndMode(treePath(staging), staging.mountpoint);
     try {
@@ -288,6 +296,9 @@ export class HostVolumeFiles implements VolumeFiles {
     }
   }
 
+  /**
+   * Counts the volume's files, and those last written by `atMs`. find prints `n` for a newer file, and `o` otherwise.
+   */
   async ages({ mountpoint: volume }: EngineVolume, atMs: number, signal: AbortSignal): Promise<StepResult["ages"]> {
     const ages = { all: 0, older: 0 };
     const print = ["(", "-newermt", `@${atMs / 1_000}`, "-printf", "n", "-o", "-printf", "o", ")"];
@@ -316,6 +327,7 @@ export class HostVolumeFiles implements VolumeFiles {
     await mkdir(mountpoint);
   }
 
+  /** Sets the files aside, and leaves hard links to them in the volume if that is possible. */
   async setAsideWithLinks(volume: EngineVolume, aside: EngineVolume): Promise<void> {
     // The engine deletes this directory with the volume, so unfinished links need no cleanup.
     const copy = dirname(volume.mountpoint);
