@@ -22,6 +22,7 @@ export interface TaskContainer {
 export function replacedContainers(containers: readonly TaskContainer[], view: View | undefined): ReadonlySet<string> {
   const replicas = Map.groupBy(
     containers.filter(({ Labels }) => Labels?.[containerNameLabel] !== undefined),
+    // The replica is the task's name without its ID: `shop_web.1.x7k2…` becomes `shop_web.1`.
     ({ Labels }) => Labels?.["com.docker.swarm.task.name"]?.replace(/\.[^.]*$/, ""),
   );
   return new Set(
@@ -34,6 +35,7 @@ export function replacedContainers(containers: readonly TaskContainer[], view: V
 
 const isLive = ({ State }: TaskContainer): boolean => State === "running" || State === "paused";
 
+/** Whether a later task of the same slot has a container on another node. Global tasks (slot 0) never move. */
 function hasMovedAway(view: View, { Id, Labels }: TaskContainer): boolean {
   const tasks = [...view.table("task").by("service", Labels?.["com.docker.swarm.service.id"] ?? "")];
   const own = tasks.filter(({ status }) => status?.container?.containerId === Id);

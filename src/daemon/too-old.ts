@@ -8,8 +8,8 @@ import { oldestRunningLevel, tooOldText, type View } from "../store/index.ts";
 const namesShownMax = 10;
 
 /**
- * Returns the error if an earlier version leads, and a manager that is too old keeps the swarm's level down. A leader of
- * this version raises the level before it accepts sessions.
+ * Returns an error if the swarm's *level*, the version of its stored format, is too low for this node. That happens
+ * only under a leader of an earlier version, because one of this version raises the level before it accepts sessions.
  */
 export function tooOldManagersIn(state: SessionState | undefined): string | undefined {
   if (state === undefined || (state.level ?? 0) >= oldestRunningLevel) return undefined;

@@ -39,15 +39,18 @@ export interface LocalTask {
 export interface ContainerMemo {
   /** Absent: the task has created its container. */
   readonly adoption?: Adoption | undefined;
-  /** `again`: the hooks have succeeded in this container under an earlier task, and are due once more. */
+  /**
+   * The state of the `post_start` hooks. `again`: they ran in this container under an earlier task, and are due once
+   * more.
+   */
   readonly postStart?: "done" | "again" | undefined;
-  /** When the process began that a user has stopped through this node's socket. */
+  /** The start time of a container that a user has stopped through this node's socket. */
   readonly heldStart?: string | undefined;
   /** The host's IDs of the user that the task runs as. Only a task with project files has them. */
   readonly owner?: { readonly uid: number; readonly gid: number };
   /** The order of the task's claim on its synced directories. */
   readonly filesOrder?: number;
-  /** For a sidecar: when the process began whose namespaces it has joined. */
+  /** For a sidecar: the start time of the owner's container whose namespaces it has joined. */
   readonly ownerStartedAt?: string | undefined;
   /** By the id of each service in `volumes_from`: the names of its volumes that the container mounts. */
   readonly volumesFrom?: Readonly<Record<string, string>>;
@@ -85,7 +88,9 @@ export interface LocalContent {
   readonly migration?: MigrationState;
   readonly deletions?: Deletions;
   readonly leases?: readonly Hold[];
-  /** A leader may know of an end that is missing in `tasks`. */
+  /**
+   * The saved statuses may be stale: a leader may have been told that a task has ended, although `tasks` lacks that.
+   */
   readonly isOutdated?: boolean;
 }
 

@@ -102,5 +102,6 @@ function requestHeaders(message: IncomingMessage, { body }: ProxyRequest): strin
 }
 
 function withoutHeaders(headers: readonly string[], names: readonly string[]): string[] {
+  // Names and values alternate, so each entry is judged by the name of its pair.
   return headers.filter((_, at) => !names.includes((headers[at - (at % 2)] ?? "").toLowerCase()));
 }

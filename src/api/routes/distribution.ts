@@ -40,6 +40,8 @@ async function inspect(call: Call): Promise<HandlerResult> {
   if (isStoredImage(image)) return inspectStored(call);
   const control = shared.modules.node.localControl() ?? shared.modules.node.control();
   const isValid = parseImage(image) !== undefined;
+  // An admin's request goes to the engine unchanged if no login of the swarm can be added: the name is invalid, or this
+  // node has no access to the swarm's state.
   if (seesHost(rights) && !(isValid && control)) return passToEngine;
   // A valid reference has no dot segment and no escape, so its path leads to no other handler of the engine.
   if (!isValid) throw invalid(`invalid reference format: ${goQuote(truncate(image, 200))}`);

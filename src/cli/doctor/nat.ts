@@ -5,8 +5,8 @@ import { type Context, type Host, isMember, type Path } from "./facts.ts";
 import type { Reached } from "./setting.ts";
 
 /**
- * Gives a host its public ssh address, if nothing of some other host has arrived at its private address. Undefined: there
- * is no such host. `reached` has the order of the hosts.
+ * Gives a host its public ssh address, if another host could not reach its private address at all. Undefined: there is
+ * no such host. `reached` has the order of the hosts.
  */
 export function atOuterAddresses(
   reached: readonly Reached[],
@@ -27,7 +27,10 @@ export function atOuterAddresses(
   return outer.some((each, at) => each !== reached[at]) ? outer : undefined;
 }
 
-/** Leaves out the pairs that share a private network, because they need no public address. */
+/**
+ * Leaves out the pairs that share a private network, because they need no public address. `direct` has the probes of
+ * the private addresses, and `outer` those of the public ones.
+ */
 export function withoutOpenPaths(outer: Context, direct: Context): Context {
   const keysIn = ({ hosts }: Context) => {
     const numbers = new Map(hosts.map((host, at) => [host, at]));

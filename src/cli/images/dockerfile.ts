@@ -59,6 +59,7 @@ export function stageNames(text: string): readonly string[] {
 
 function stagesOf(text: string, args: DockerfileUse["args"]): readonly Stage[] {
   const stages: Stage[] = [];
+  // The platform's arguments, such as TARGETARCH, need no ARG instruction.
   const values = new Map([...args].filter(([name]) => name.startsWith("TARGET")));
   for (const [keyword = "", ...words] of instructionsOf(text)) {
     // Moves the leading flags, such as `--from=build`, out of `words`.
@@ -80,6 +81,7 @@ function stagesOf(text: string, args: DockerfileUse["args"]): readonly Stage[] {
 }
 
 function contextPaths(verb: string, flags: readonly string[], words: readonly string[]): readonly string[] {
+  // `RUN --mount` reads the context only as a bind mount without `from`. Without a `source`, it reads all of it.
   if (verb === "RUN")
     return flags
       .filter((flag) => flag.startsWith("--mount=") && !/[=,](from=|type=(?!bind))/.test(flag))

@@ -54,6 +54,7 @@ export class ProgressView {
   }
 
   private redraw(lines: readonly string[]): void {
+    // The escape sequences move the cursor up (`A`), clear a line (`2K`), and clear the rest of the screen (`J`).
     const up = this.drawn === 0 ? "" : `\x1b[${this.drawn}A`;
     const fitted = lines.map((line) => `\x1b[2K${ellipsis(line, this.output.columns - 1)}\n`);
     this.output.write(`${up}${fitted.join("")}\x1b[J`);
@@ -71,6 +72,7 @@ export class ProgressView {
 
   private once(key: string, text: string): void {
     if (this.printed.get(key) === text) return;
+    // After any other change, the countdown's line is printed again.
     this.printed.delete("verify");
     this.printed.set(key, text);
     this.output.write(`${text}\n`);

@@ -103,6 +103,7 @@ export class Session {
     const { subject } = this.#state.page;
     if (key === "ctrl-c") return this.#modules.quit();
     void this.#applied.then(() => {
+      // The dashboard stays open if a change has opened a message, such as its error, in the meantime.
       const now = this.#state.page.subject;
       if (now === subject || now.kind !== "message") this.#modules.quit();
     });

@@ -15,6 +15,7 @@ export function manages(identity: Identity | undefined, stack: string): boolean 
 
 /** Whether the user may read the logs and the requests of a stack. Undefined: of any stack. */
 export function readsLogs(identity: Identity | undefined, stack: string | undefined): boolean {
+  // With the grant `logs`, any role reads the logs that a deployer of the same stacks would.
   const reader = identity?.Grants.includes("logs") ? { ...identity, Role: "deployer" } : identity;
   return manages(reader, stack ?? identity?.Stacks[0] ?? "");
 }

@@ -9,6 +9,7 @@ export function withComposeDefaults(
 ): readonly StackService[] {
   const byName = new Map(services.map((service) => [service.name, service]));
   return services.map((service) => {
+    // A `pre_start` step takes some defaults from the service that it precedes.
     const owner = byName.get(service.precedes?.service ?? "") ?? service;
     return {
       ...service,

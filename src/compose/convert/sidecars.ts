@@ -66,6 +66,7 @@ class Sidecars {
   /** Named volumes and bind mounts are part of the spec already. Anonymous volumes need a task on the same node. */
   shareVolumes(key: string): void {
     const terms = new Map<string, string>();
+    // `volumes_from` is transitive, and so is `:ro`. Each source becomes a term of the label, such as `shop_data:ro`.
     const visit = (user: string, isReadOnly: boolean): void => {
       for (const line of this.#value(user).at("volumes_from").items) {
         const from = volumeSourceOf(line, this.#scope);

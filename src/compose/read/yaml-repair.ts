@@ -5,7 +5,7 @@ const addedCharactersMax = 16 * 1024 * 1024;
 
 export const repairYaml = (text: string): string => withQuotedDashes(withIndentedFlow(text));
 
-/** `[wget, -O, -, URL]` */
+/** Quotes a lone dash within brackets, as in `[wget, -O, -, URL]`, which YAML takes for the start of a list item. */
 function withQuotedDashes(text: string): string {
   let result = "";
   let from = 0;
@@ -19,7 +19,10 @@ function withQuotedDashes(text: string): string {
   return result + text.slice(from);
 }
 
-/** Indents the lines within quotes and brackets. The text is read about twice, however many lines need it. */
+/**
+ * Indents the further lines of a value in quotes or brackets, which YAML requires to be deeper than their key. The text
+ * is read about twice, however many lines need it.
+ */
 function withIndentedFlow(text: string): string {
   let result = "";
   let from = 0;
@@ -46,6 +49,8 @@ function nextBroken(text: string, from: number): Span | undefined {
   for (const { type, start, end } of tokensOf(text, from)) {
     if (depth === 0 && type !== "flow-error-end") opening = start;
     depth = Math.max(0, depth + depthChange(type));
+    // At a line that is not indented enough, the lexer ends brackets with `flow-error-end`. It ends a quoted value
+    // without any sign, so each one that ends at a line break is checked.
     const mayBeCut = depth === 0 && isQuoted(type) && text[end] === "\n";
     if (type !== "flow-error-end" && !mayBeCut) continue;
     const whole = endOfValue(text, opening);
@@ -56,7 +61,10 @@ function nextBroken(text: string, from: number): Span | undefined {
   return undefined;
 }
 
-/** At the start of a text the lexer demands no indentation. */
+/**
+ * Finds the true end of the value at `start` by lexing from there, because the lexer demands no indentation at the
+ * start of a text. Undefined: the value is never closed.
+ */
 function endOfValue(text: string, start: number): number | undefined {
   let depth = 0;
   for (const { type, end } of tokensOf(text, start)) {

@@ -28,6 +28,8 @@ export async function openSentFiles(source: ManagerSource, imageId: string, sign
     }
     if (`sha256:${hash.digest("hex")}` !== digest) throw new SwarmError("Unknown", "a manager has sent damaged files");
   }
+  // Project files are stored as an image. A small set is one layer with an archive. A large set has *index* layers,
+  // which list the files, and *packs* with their contents.
   if (!holdsIndexedFiles({ platforms: manifests.map(({ platform }) => platform) }))
     return { archive: layer(layers.length === 1 ? layers[0]?.digest : undefined) };
   const indexed = indexedLayersOf(await json(layer(config.digest)));

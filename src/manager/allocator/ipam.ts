@@ -61,6 +61,7 @@ export class Ipam {
    */
   nextForTask(network: Network, group: () => Group): string | undefined {
     const cursor = this.#cursorOf(network);
+    // Each node needs at most one address, so the reserve matters only when about that few are left.
     if (cursor.free <= this.#tx.table("node").size + 1) {
       cursor.reserve ??= this.#reserveOf(network.id);
       const { tasks, nodes } = cursor.reserve;
@@ -117,6 +118,7 @@ export class Ipam {
       if (isWanted && row.endedAt) this.#put({ ...row, endedAt: undefined, endedOn: "" });
       else if (!isWanted && !row.endedAt) this.#put({ ...row, endedAt: this.#now, endedOn });
     }
+    // Allocates an address in each remaining network, and keeps in the result those that had none.
     return [...missing.values()].filter((network) => {
       const ip = this.#next(network) ?? this.#addressOfUnplacedTask(network);
       if (ip !== undefined) this.allocate(network, ip, owner);
@@ -150,7 +152,10 @@ export class Ipam {
     this.#changes += 1;
   }
 
-  /** The address of a task that finds no node and gives way to `taker`, other than the address `except`. */
+  /**
+   * An address, other than `except`, that may be taken from an unplaced task. `taker`: the group of pending tasks for
+   * which it is wanted, if it is for a task.
+   */
   #addressOfUnplacedTask(network: Network, taker?: Group, except?: string): string | undefined {
     const cursor = this.#cursorOf(network);
     const addresses = this.#tx.table("address");

@@ -36,6 +36,7 @@ export async function checkRepository(id: string, occasion: CheckOccasion, conte
     return writer.update((tx) => tx.delete("backup", id));
   // @log The repository is corrupt, or the backup target failed.
   if (error) log.warn("backup check failed", { name: id, reason: error.message });
+  // Pruning follows each weekly check that has passed. A requested check only repeats a prune that has failed.
   const mayPrune = error === undefined && (occasion === "weekly" || !!before?.pruneFailure);
   const pruneFailure = mayPrune
     ? textOf(await errorOf(context, () => prune(id, context)))
@@ -44,6 +45,7 @@ export async function checkRepository(id: string, occasion: CheckOccasion, conte
   const earlierCap = hasDownloaded ? undefined : before?.cappedAt;
   const check: RepositoryCheck = {
     at: wallTime(clock.now()),
+    // The last quarter of the data that was read without an error.
     quarter: subset?.parts === quarters && error === undefined ? subset.part : (before?.quarter ?? 0),
     hasReadAll: subset?.parts === 1,
     hasRun: true,
@@ -68,7 +70,8 @@ async function testIfDue(id: string, occasion: CheckOccasion, isPaused: boolean,
   const isWeekly = occasion === "weekly";
   const isInSwarm = id === stateId || store.table("volume").get(id) !== undefined;
   const isTested = testsRestores(mode) && isInSwarm;
-  // A failure that no later test can clear would stop the expiry for good.
+  // A failed test keeps old snapshots from expiring. If the volume is no longer tested, that would last for good, so
+  // the weekly check clears the failure.
   const earlier = before?.restoreTest && {
     ...before.restoreTest,
     ...(isWeekly && !isTested && { failure: "", obstacle: "", isStuck: undefined }),

@@ -14,9 +14,11 @@ export class WantedNames {
   get all(): ReadonlySet<string> {
     if (this.#names) return this.#names;
     const sites = sitesOf(this.#view);
+    // A `shadowed` route loses to another service's route, but a change of its service may still change the names.
     const claims = sites.flatMap((site) => [...site.claims, ...site.shadowed]);
     this.#serviceIds = new Set(claims.map(({ service }) => service.id));
     this.#names = new Set(
+      // A site with a `secret` brings its own certificate.
       sites.filter(({ isTls, secret }) => isTls && !secret).map(({ name }) => orderedNameOf(this.#view, name)),
     );
     return this.#names;

@@ -14,6 +14,7 @@ export class OneOffReaper extends LeaderLoop<LoopModules & { readonly execs: Exe
 
   override *rebuild(): Iterable<unknown> {
     const { store, execs } = this.modules;
+    // `oneOffOf` marks the job of a run. `renew` restarts the time for which its client may be silent.
     for (const { id, oneOffOf } of store.table("service").all()) yield oneOffOf && execs.renew(id);
   }
 

@@ -44,7 +44,7 @@ export const massFailureKinds = {
     find(_, { view, nowMs }) {
       const nodes = [...view.table("node").all()];
       const silent = nodes.filter((node) => fellSilentWithMost(node) && Math.abs(nowMs - sinceMs(node)) < lastsMs);
-      // A drain ends only the wait for that node.
+      // The first silent node that is still waited for. A drained one counts as silent, but is no longer waited for.
       const [awaited] = silent.filter(isInMassFailure).map(nodeName).sort(compareNatural);
       // Nodes that were down before do not count.
       const answering = nodes.filter(({ status }) => status?.state === NodeState.READY).length;

@@ -78,6 +78,7 @@ const namedMax = 5;
 export function splitGroupNote(view: View, service: Service): Note | undefined {
   if (groupKeyOf(specOf(view, service)) === "") return undefined;
   const all = groupMembersOf(view, service.id);
+  // Set if the service depends on only a part of its group. A split then matters only within that part.
   const required = requiredMembersOf(view, all, service.id);
   const nodes = required ? splitNodesOf(view, required) : splitNodesOfGroup(view, service.id, 1);
   if (nodes.length === 0) return undefined;
@@ -94,7 +95,10 @@ function splitNodesOf(view: View, members: readonly GroupMember[]): readonly str
   return nodes.length > 1 && tasks.every(isServing) ? nodes : [];
 }
 
-/** Why a service with the label does not rebalance now. The swarm's default would put such a note on most services. */
+/**
+ * Says why a service with the label `skep.rebalance=auto` is not being rebalanced. Services that only inherit the
+ * swarm's setting get no note, because most of them would have one.
+ */
 export function rebalanceBlockerNote(view: View, service: Service): Note | undefined {
   if (rebalanceMode.of(specOf(view, service)) !== "auto" || service.rebalance?.move) return undefined;
   const blocker = blockerOf(view, service);

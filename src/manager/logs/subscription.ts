@@ -245,6 +245,8 @@ export class Subscription {
   #reportFailure({ taskId, message, retainedSinceMs }: LogFailure, nodeId: string, stream: NodeStream): void {
     const { store } = this.#modules;
     const node = this.#options.read.retained ? store.table("node").get(nodeId) : undefined;
+    // The node only says since when it has kept the logs of removed containers. That matters only if the request may
+    // reach further back.
     if (retainedSinceMs !== undefined && !(node && mayLackLines(store, this.#options, node, retainedSinceMs))) return;
     const subject = taskId ? `task ${taskId}: ` : node ? `node ${nodeName(node)}: ` : "";
     this.#reportMissing(subject + message, nodeId, taskId || stream.taskId);

@@ -1,4 +1,5 @@
-// Says which tasks a request would replace, and why the other services stay as they are. It writes nothing.
+// Says which tasks a request to rebalance would move to other nodes, and why the other services stay as they are. It
+// writes nothing.
 
 import type { Service } from "../../gen/skep/v1/objects.ts";
 import { placementStrategy } from "../../model/index.ts";
@@ -23,6 +24,8 @@ export function* planRebalance(view: View, ids: readonly string[], nowMs: number
   for (const id of ids.toSorted()) {
     const service = view.table("service").get(id);
     if (service === undefined) continue;
+    // A `blocker` says why the service cannot be rebalanced at all. Without one, its `subject` has the tasks that may
+    // move, and the nodes that may take them.
     const blocker = service.rebalance?.move ? undefined : blockerOf(view, service);
     const subject = blocker ? undefined : subjectOf(view, found, service, () => true);
     evaluated.push({ service, subject, why: blocker ?? restingReason(view, service) });
@@ -32,6 +35,7 @@ export function* planRebalance(view: View, ids: readonly string[], nowMs: number
   const steps = yield* allSteps(found, subjects, plannedMax);
   const busy = new Set(steps.map(({ subject }) => subject.group.serviceId));
   const isComplete = steps.length < plannedMax;
+  // If the plan was cut short, a service without a step might still get one, so only blocked services are listed.
   const staying = evaluated
     .filter(({ service, subject }) => !busy.has(service.id) && (isComplete || subject === undefined))
     .map(({ service, why: { reason, text } }) => ({ service, reason, text }));

@@ -69,6 +69,10 @@ export function remainingExceptions(
   return Object.values(after).some(({ length }) => length > 0) ? after : undefined;
 }
 
+/**
+ * The nodes that share an overlay network with a listed peer to which they have no working tunnel yet. A pair of
+ * private addresses does not count.
+ */
 function mayNeedFallback(view: View, nodes: readonly Node[], evidence: Evidence): readonly Node[] {
   const peers = nodes.map((node) => {
     const host = overlayHostOf(node);
@@ -77,7 +81,7 @@ function mayNeedFallback(view: View, nodes: readonly Node[], evidence: Evidence)
   });
   const needy = peers.filter((own) => {
     const paths = new Map(evidence.pathsOf(own.node)?.map((path) => [path.host, path]));
-    // Nodes with one host have no path to each other. One of them has joined again.
+    // Two nodes with the same address are one host that has joined again, so they have no path to each other.
     const others = peers
       .filter(({ host }) => host !== own.host)
       .filter(({ isPrivate }) => !isPrivate || !own.isPrivate);

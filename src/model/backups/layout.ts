@@ -4,7 +4,7 @@ import type { RestoredSnapshot } from "../../gen/skep/v1/backup_record.ts";
 import { directoryKey } from "../volumes/directories.ts";
 import { type BackupSnapshot, stateRepositoryName, volumeRepositoryName } from "./restic.ts";
 
-/** The id of the state's record. No volume can have this name. */
+/** The ID of the backup record for the swarm's own state. No volume can have this name. */
 export const stateId = "@state";
 
 /** Its newest snapshot says which swarm may write to the target. */
@@ -13,12 +13,12 @@ export const claimsRepositoryName = "claims";
 /** Its snapshots hold the layers of the stored images. */
 export const imagesRepositoryName = "images";
 
-/** The id of the record for a project's mounted paths without a home. */
+/** The ID of the backup record for a project's *checkout*: its bind-mounted paths that no volume backup includes. */
 export const checkoutIdOf = (stack: string): string => `@files:${stack}`;
 export const isCheckoutId = (id: string): boolean => /^@files:[^/\p{Cc}]{1,200}$/u.test(id);
 
 export function repositoryNameOf(id: string): string {
-  // The key of a path starts with an underscore, which no volume does.
+  // The underscore avoids a clash with a volume's repository, because no volume's name starts with one.
   if (isCheckoutId(id)) return `volume-_${directoryKey(id)}`;
   return id === stateId ? stateRepositoryName : volumeRepositoryName(id);
 }
@@ -48,5 +48,8 @@ export function restoredLatest(
   return snapshots.find(({ id }) => id === restored.id);
 }
 
-/** An order needs a volume's name, which the steps for a project's files use only to tell their jobs apart. */
+/**
+ * A made-up volume name for a project's files, such as `files-shop`. Each transfer request to a node must name a
+ * volume, and here the name only tells the requests apart.
+ */
 export const checkoutTransferOf = (stack: string): string => `files-${stack.replace(/[^\w.-]/g, "-")}`;

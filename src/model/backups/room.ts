@@ -12,19 +12,24 @@ export function roomForTasks(free: TreeSize): TreeSize {
   return { bytes: Math.min(taskRoomBytes, free.bytes / 2), files: Math.min(taskRoomFiles, free.files / 2) };
 }
 
-/** Whether a scratch copy would stay well clear of the tasks' space. Work that nobody asked for makes no other copy. */
+/**
+ * Whether a scratch copy would stay well clear of the tasks' space: it takes at most a tenth of what is free, or leaves
+ * 1.5 times the tasks' reserve. Work that no user has asked for makes a copy only in that case.
+ */
 export function hasSpareRoom(size: TreeSize, free: TreeSize): boolean {
   const fits = (needed: number, left: number, kept: number): boolean =>
     needed <= Math.max(left / 10, left - 1.5 * kept);
   return (
     fits(size.bytes, free.bytes - copyReserveBytes, taskRoomBytes) &&
+    // A file system without a limit on inodes reports 0.
     (free.files === 0 || fits(size.files, free.files, taskRoomFiles))
   );
 }
 
 /**
- * What must stay free during a restore of `bytes`, which is 0 if unknown. A second copy leaves the tasks their space.
- * The only copy must fit where it was, so it gives way only when the tasks use up what it would leave.
+ * What must stay free during a restore of `bytes`, which is 0 if unknown. A restore beside existing data
+ * (`isSecondCopy`) leaves the tasks their usual space. A restore of the only copy must fit even on a disk that the data
+ * nearly filled before, so it keeps free only a part of what it would leave anyway.
  */
 export function roomDuringRestore(bytes: number, free: TreeSize, isSecondCopy: boolean): TreeSize {
   const kept = roomForTasks(

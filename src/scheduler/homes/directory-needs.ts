@@ -18,6 +18,7 @@ import { treeNeedOf, treesOf } from "./trees.ts";
 import { checkingText } from "./waits.ts";
 
 export class DirectoryNeeds {
+  /** The directories, or `anyNode`, whose change makes the scheduler decide again about the task. */
   readonly watched: string[] = [];
   /** What the nodes reported about the task's own directories, by path. */
   readonly answers = new Map<string, DirectoryAnswers>();
@@ -43,6 +44,7 @@ export class DirectoryNeeds {
     // With the data policy `prefer`, a user has accepted that the service may start without its data.
     if (hasChosenPrefer(user.spec, view.cluster)) return undefined;
     const answers = locations.inDirectory(path, data.id);
+    // The nodes have not said yet whether they have the directory.
     if (answers === undefined) return waiting("asking", data.id, checkingText("the nodes", path));
     if (path === data.id && user === this.#user) this.answers.set(path, answers);
     const last = lastPlacedTask(view, { ...user, id: task.id }, hadContainer);
@@ -90,6 +92,7 @@ export class DirectoryNeeds {
       return choice;
     const fitting = [...nodes.all()].filter((info) => failedFilter(this.#context, info) === undefined);
     this.watched.push(anyNode);
+    // Every fitting node meets the needs, so the ordinary placement may choose.
     if (choice.kind === "anywhere" && fitting.length > 0 && !fitting.some(unmetOn)) return choice;
     const [best] = fitting
       .filter((info) => mayTake(info) && !unmetOn(info))

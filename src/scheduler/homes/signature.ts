@@ -8,11 +8,15 @@ import { type DataUser, dataUserOf, isBoundToHome, type View, volumesToMove } fr
 import { type DecisionInputs } from "./decision.ts";
 import { treeNodeIds, treesOf } from "./trees.ts";
 
-/** Whether the homes are still those that the decision read. */
+/** Whether the volumes' *homes*, the nodes that store them, are still those that the decision read. */
 export function isDecisionCurrent(view: View, task: Task, { signature }: DecisionInputs): boolean {
   return signatureOf(view, dataUserOf(view, task)) === signature;
 }
 
+/**
+ * A text that changes with any fact about the task's data that placement depends on: each volume's home and state, the
+ * nodes of the directories above and below its bind mounts (`trees`), and whether the data must move.
+ */
 export function signatureOf(view: View, user: DataUser): string {
   const rows = user.data.map((data) => {
     const row = view.table("volume").get(data.id);
@@ -33,6 +37,7 @@ export function signatureOf(view: View, user: DataUser): string {
   return JSON.stringify([user.policy, isLeaving, rows, trees]);
 }
 
+/** Whether a move is in its last pass, during which no task may use the volume. */
 export function isSwitching({ move }: Volume): boolean {
   return move?.phase === MovePhase.SWITCHING;
 }

@@ -20,7 +20,10 @@ export function dnsLoginOf(view: View, setting: string | undefined): DnsLogin | 
   return named && token ? { provider: named.provider, token } : undefined;
 }
 
-/** Call it after each change of the spec or of a secret's version. No error quotes a value, which may be the token. */
+/**
+ * Refuses a DNS secret that holds no token. Call it after each change of the spec, or of the secret named `only`, in
+ * which case any other secret goes unchecked. No error quotes a value, which may be the token.
+ */
 export function checkDnsToken(view: View, spec: ClusterSpec | undefined, only?: string): void {
   const setting = spec?.acme?.dns?.secret;
   const name = dnsSecretIn(setting)?.secret;

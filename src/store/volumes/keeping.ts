@@ -94,8 +94,10 @@ function rowsForKeeping(view: View, spec: ServiceSpec, task: Task | undefined): 
       if (!task || !volume) return [];
       if (hasImageFiles && row?.id === ownName && !row.keptAt.hasImageFiles && row.keptAt.from.includes(volume.name))
         return [{ ...row, keptAt: { ...row.keptAt, hasImageFiles } }];
+      // The path is retained already, and its row is up to date.
       if (row?.keptAt.isFromMount === isFromMount) return [];
-      // A later image declares the path, and the node has mounted the volume of Skep's name. Another volume yields.
+      // The path has changed between a mount without a source and a VOLUME of the image. A volume of Skep's name only
+      // records that. Any other volume stops retaining the path.
       if (row?.id === ownName) return [{ ...row, keptAt: { ...row.keptAt, isFromMount } }];
       const isKept = volume.isWritten && canPassOn(view, spec, task, hasImageFiles);
       const next = isKept ? keptBy(ownName, task.nodeId, volume.name === ownName ? [] : [volume.name]) : [];
@@ -119,8 +121,10 @@ function canPassOn(view: View, spec: ServiceSpec, task: Task, hasImageFiles: boo
   const node = view.table("node").get(task.nodeId);
   // @compat 0.10: outside a stack, its agent does not report whether the image has files at the path.
   if (stackOf(spec) === undefined && (!node || nodeLevel(node) < 11)) return false;
+  // The image has no files at the path, so a retained volume hides nothing.
   if (!hasImageFiles && (keepsUnnamed(spec) || (preStartOwnerOf(spec) !== undefined && stackOf(spec) !== undefined)))
     return true;
+  // Nothing is passed on if the service's labels accept an empty volume, or the stored format is too old.
   if (acceptsEmptyVolumes(spec.annotations?.labels) || !mayWrite(view, "volume.keptAt.hasImageFiles")) return false;
   // The node has not named this volume, so a successor that it already has would go on with another one.
   const isSuccessor = (other: Task) => other.id !== task.id && isWanted(other) && other.nodeId !== "";
@@ -187,7 +191,7 @@ function completedStepsOf(view: View, spec: ServiceSpec): readonly Task[] {
   });
 }
 
-/** Follows the new status of a task. */
+/** Updates the volumes' rows after a task has reported its anonymous volumes. */
 export function recordUnnamedVolumes(tx: Transaction, task: Task, at: WallTime): void {
   const service = tx.table("service").get(task.serviceId);
   if (service === undefined || unnamedVolumesOf(task).length === 0) return;
@@ -195,14 +199,16 @@ export function recordUnnamedVolumes(tx: Transaction, task: Task, at: WallTime):
   if (service.oneOffOf) return retainWritesOfRun(tx, task, service.oneOffOf);
   const wanted = [...tx.table("task").by("service", service.id)].filter(isWanted);
   const spec = specOf(tx, service);
+  // Files are retained only while the service is a single replica. Of several tasks, none has the service's files.
   if (isJob(spec) || !hasOneSlot(spec) || service.updateStatus?.canary || wanted.some(({ slot }) => slot !== task.slot))
     return;
+  // The node on which the service goes on: this task's, or its successor's if it was told to stop.
   const { nodeId } = (wanted.includes(task) ? task : wanted.find((each) => each.nodeId !== "")) ?? task;
   for (const row of rowsForKeeping(tx, spec, task))
     tx.put("volume", row.keptAt && row.home !== nodeId ? leftBehind(tx, row, nodeId, at) : row);
 }
 
-/** A run may be the first to write to a volume of its service. */
+/** Retains a volume of a service if a one-off run of that service is the first to write to it. */
 function retainWritesOfRun(tx: Transaction, task: Task, ownerId: string): void {
   const owner = tx.table("service").get(ownerId);
   for (const row of owner && hasOneTask(specOf(tx, owner)) ? rowsForKeeping(tx, specOf(tx, owner), task) : []) {

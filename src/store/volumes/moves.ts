@@ -94,14 +94,17 @@ function ownVolumesToMove(
 ): readonly Volume[] {
   if (slot === 0 || !hasLocalMounts(spec)) return [];
   const policy = dataPolicyOf(spec, view.cluster);
+  // With the data policy `pin`, the data never moves. With a chosen `prefer`, the task leaves without it.
   if (policy === "pin" || hasChosenPrefer(spec, view.cluster)) return [];
   const user = dataUserForSpec(view, { serviceId, slot }, spec);
   const volumes = homedVolumesOf(view, user);
   if (volumes.length === 0) return drainedTreeOf(view, user);
   const home = view.table("node").get(volumes[0]?.home ?? "");
   if (home === undefined || home.status?.state === NodeState.DOWN) return [];
+  // Nothing moves while the volumes are on different nodes, await a check after a restore, or are missing.
   if (volumes.some((volume) => volume.home !== home.id || volume.isUnverified || isCopyLost(volume))) return [];
   if (home.spec?.availability === NodeAvailability.DRAIN) return volumes;
+  // Only the data policy `follow` moves volumes to satisfy a constraint.
   const mayStay = policy !== "follow" || satisfiesAll(home, placementConstraints(spec));
   if (mayStay || volumes.some(({ id }) => isBindDirectory(id))) return [];
   // Constraints move the volumes only if the slot may move at least one, and no other service owns the rest.
@@ -116,12 +119,16 @@ function drainedTreeOf(view: View, user: DataUser): readonly Volume[] {
   const task = [...view.table("task").by("slot", slotKey(user.serviceId, user.slot, ""))].find(isOnNode);
   const node = view.table("node").get(task?.nodeId ?? "");
   if (node?.spec?.availability !== NodeAvailability.DRAIN || node.status?.state === NodeState.DOWN) return [];
+  // A slot that only reads subdirectories need not wait for the move, unless the drain moves all directories.
   return nested.filter(
     (row) => row.home === node.id && (node.spec?.movesDirectories || !onlyReadsChildrenOf(user, row)),
   );
 }
 
-/** Whether the task or its group mounts a part of a tree on its node, so that no other node may be able to run it. */
+/**
+ * Whether the task or its group mounts a parent or a child of a directory that is stored on its node. No other node may
+ * then be able to run it.
+ */
 export function usesTreeOfNode(view: View, task: Task): boolean {
   const members = groupMembersOf(view, task.serviceId).map(({ service, spec }) =>
     dataUserForSpec(view, { serviceId: service.id, slot: task.slot }, spec),

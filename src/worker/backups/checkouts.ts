@@ -20,6 +20,7 @@ export async function savePaths(
   files: CheckoutFiles | undefined,
   save: (archives: Bytes) => Promise<StepResult["saved"]>,
 ): Promise<StepResult> {
+  // `apart`: the directories with backups of their own, which are skipped. `required`: the paths that must have files.
   const { names, apart, required } = pathsOf(step);
   const packed = new Map<string, PathSurvey>();
   const donePaths: string[] = [];
@@ -71,6 +72,7 @@ export async function restorePaths(
 ): Promise<StepResult> {
   if (files === undefined) throw new SwarmError("Unimplemented", "it cannot access the directories of its host");
   const { signal } = step;
+  // `excluded`: the directories that another restore brings back.
   const { names, apart, excluded } = pathsOf(step);
   const roots = (await files.roots(read(), signal)).filter(isDirectoryPath);
   const isWanted = (path: string) => !excluded.some((each) => isWithin(path, each));
@@ -79,6 +81,7 @@ export async function restorePaths(
   const leftPaths: Record<string, string> = {};
   for (const path of outerFirst(held.filter(isWanted))) {
     const { content, skipped, foreign } = await files.survey(path, apart, signal);
+    // A path with files is left alone, and is reported unless this restore has just filled it through a parent.
     if (content !== "none") {
       if (!donePaths.some((outer) => isWithin(path, outer))) leftPaths[path] = "";
       continue;

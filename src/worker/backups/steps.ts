@@ -123,6 +123,7 @@ export class BackupSteps {
     return { saved };
   }
 
+  /** Saves live volumes without a staging copy. Each result is a *draft*, which `publish` turns into a backup. */
   draft(volumes: readonly EngineVolume[], step: Step): Promise<StepResult> {
     const { repositories } = step.order;
     const live = volumes.map((volume, at) => ({ volume, repository: repositoryOf({ repository: repositories[at] }) }));
@@ -174,7 +175,7 @@ export class BackupSteps {
 
   async restorePaths(step: Step): Promise<StepResult> {
     const reader = new AttachmentReader();
-    // It stops at the first file, so the later passes over the archives do not matter to it.
+    // The reader picks up the sync state that precedes the first file, and ignores later passes over the archives.
     const read = () => this.#savedDump(step, (chunk) => reader.add(chunk));
     const result = await restorePaths(step, this.#modules.files.checkouts, read);
     await keepSyncStates(result.donePaths ?? [], { labels: step.order.labels, attachment: reader.text }, this.#modules);
@@ -207,6 +208,7 @@ export class BackupSteps {
     return { labels: restoredLabelsOf({ attachment }) };
   }
 
+  /** Restores a dump by loading it into a temporary database whose files are in the staging copy. */
   async load(staging: EngineVolume, step: Step): Promise<StepResult> {
     const { files, loader } = this.#modules;
     const { load, volume } = step.order;
@@ -264,7 +266,10 @@ export class BackupSteps {
     );
   }
 
-  /** The backup is saved, so this must not fail it. */
+  /**
+   * Keeps the volume's listing for the next incremental backup. This backup is saved already, so a failure is only
+   * logged.
+   */
   async #remember(volume: EngineVolume, snapshotId: string, step: Step, staging?: EngineVolume): Promise<void> {
     const { files, log } = this.#modules;
     await files.increments?.remember(volume, snapshotId, step, staging).catch((error: unknown) => {

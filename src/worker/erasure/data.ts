@@ -33,7 +33,7 @@ export async function findVolumes(request: EraseRequest, found: Findings, module
   const named = all.filter(({ name }) => isNamed(name));
   found.foreignVolumes.push(...named.flatMap((each) => ((ownerOf(each) ?? stack) === stack ? [] : each.name)));
   const foreign = new Set([...found.foreignVolumes, ...(parts?.foreignVolumes ?? [])]);
-  // Only the label of the original may tell whose a copy is, so the copies go first.
+  // Copies, whose names are longer, are deleted first, because only the original's label may tell whose they are.
   for (const { name, driver, options } of named.sort((a, b) => b.name.length - a.name.length)) {
     if (isSpared(name) || foreign.has(name) || foreign.has(originalOf(name))) continue;
     if (!isPlainVolume(driver, options))
@@ -68,6 +68,7 @@ export async function findPaths(request: EraseRequest, found: Findings, modules:
   for (const path of [...new Set(own)].sort()) {
     // The record of a pooled directory has its path inside the pool, whose files only the pool may delete.
     if (inPools.some((each) => isWithin(path, each))) continue;
+    // A parent directory is erased already, with all that is in it.
     if ([...found.data.keys()].some((each) => isWithin(path, each))) continue;
     const names = await withRealPaths([path]);
     const user = standalone.find(({ writable, readable = [] }) =>

@@ -22,12 +22,16 @@ export type EraseModules = RemovalModules &
 
 type Deletion = () => Promise<unknown> | undefined;
 
-/** The deletions are in their order, by the name that the user sees. */
+/**
+ * What the erasure of a stack has found on this node. The deletions run in order, and their keys are shown to the user.
+ */
 export interface Findings {
   readonly data: Map<string, Deletion>;
   readonly images: Map<string, Deletion>;
   /** Records and logs, which are not listed. */
   readonly traces: Deletion[];
+  /** What stays, with the reason for each. */
   readonly kept: Record<string, string>;
+  /** The volumes that the stack names, but another stack has created. */
   readonly foreignVolumes: string[];
 }

@@ -95,6 +95,7 @@ function routesOf({ links, routes }: HostNetwork): readonly string[] {
  * unless other nodes have sent their frames there. A host without IPv4 keeps its IPv6 address.
  */
 function dataPathAddressOf({ address, inUse = "", manager = "" }: DataPath, host: HostNetwork): string {
+  // `inUse` is the address to which other nodes send already. If it is the configured one, it stays.
   if (address === inUse && address !== "") return address;
   const route = host.routes.find(({ dst }) => dst === "default");
   const ofRoute = host.links.filter(({ ifname }) => ifname === route?.dev).flatMap(lastingAddresses);

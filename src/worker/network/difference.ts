@@ -13,7 +13,7 @@ import { isSameTunnel } from "./tunnel/tables.ts";
 
 export function changesBetween(have: Tables, want: Tables): readonly Change[] {
   const gone = without(have.networks.keys(), want.networks);
-  // A new uplink comes with an empty balancer. A balancer that lost its uplink goes, too.
+  // Without an uplink, whatever is left of the balancer is removed, and the changes start from an empty one.
   const kept = have.hasUplink ? have.balancer : noBalancer;
   const hasRemains = have.hasUplink || have.balancer.rules !== undefined;
   return [
@@ -36,7 +36,7 @@ export function changesBetween(have: Tables, want: Tables): readonly Change[] {
   ];
 }
 
-/** The parameters of a device that goes need no repair. */
+/** Repairs the sysctls with wrong values, unless their tunnel or uplink is no longer wanted. */
 function sysctlChanges({ wrongSysctls = [] }: Tables, want: Tables): readonly Change[] {
   return wrongSysctls
     .filter((group) => (group === "tunnel" ? want.tunnel : want.hasUplink))
@@ -83,6 +83,7 @@ function isSamePort(a: VxlanPort, b: VxlanPort): boolean {
   return a.local === b.local && a.udpPort === b.udpPort && a.mtu === b.mtu && a.isAttached === b.isAttached;
 }
 
+/** Updates a network's *endpoints*: for each address on another node, the host to which its frames are sent. */
 function endpointChanges(
   vni: number,
   have: ReadonlyMap<string, string>,

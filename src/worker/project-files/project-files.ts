@@ -209,7 +209,8 @@ export class ProjectFiles {
     this.#leases.add(ids);
     return async () => {
       this.#leases.delete(ids);
-      // The task that has just synced a path usually has one of the newest leases.
+      // Nothing can be removed if other leases still hold all these copies. The search begins with the newest, because
+      // the task that has just synced a path usually has one of them.
       if (ids().every((id) => [...this.#leases].findLast((other) => other().includes(id)))) return;
       await copies
         .keepOnly(leased)

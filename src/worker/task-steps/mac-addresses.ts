@@ -1,5 +1,6 @@
-// Corrects the MAC addresses of an adopted container after each start. From version 28, the engine gives a random one to
-// a network that was connected after the container's creation, and other nodes could not reach it.
+// Corrects the MAC addresses of an *adopted* container, one that an earlier task created, after each start. From
+// version 28, the engine gives a random one to a network that was connected after the container's creation, and other
+// nodes could not reach it.
 
 import { isKind, messageOf } from "../../base/index.ts";
 import { isTerminal, macOf } from "../../model/index.ts";
@@ -12,7 +13,7 @@ const retryMs = 200;
 
 export const macAddressesStep: MakeTaskStep = (task, { deriveMacs, clock }) => {
   if (!deriveMacs || !task.assignment.adoptedContainerId) return undefined;
-  /** The engine keeps showing its own address. */
+  /** The start of the container that was corrected last. The engine keeps showing the wrong address afterwards. */
   let correctedStart: string | undefined;
   let failures = 0;
 
@@ -29,6 +30,7 @@ export const macAddressesStep: MakeTaskStep = (task, { deriveMacs, clock }) => {
     follow(signal) {
       const { observed } = task.container;
       const startedAt = startOf(task);
+      // An observation with a `kind` is no container, but unknown or absent.
       if ("kind" in observed || !startedAt || startedAt === correctedStart) return undefined;
       const wrong = observed.endpoints.filter(({ ip, mac }) => mac !== "" && mac !== macOf(ip));
       if (wrong.length === 0 || !task.isWanted || isTerminal(task.status.state)) return undefined;

@@ -15,7 +15,7 @@ import type { MakeTaskStep, TaskStep } from "./task-step.ts";
 const settleMs = 1_000;
 const stopMarginMs = 5_000;
 
-/** Any task may come to write a retained volume, because its image can declare one. */
+/** Every task gets this step, even one without mounts, because its image may declare a volume that Skep backs up. */
 export const quiesceStep: MakeTaskStep = (task, modules) => new QuiescedStart(task, modules);
 
 class QuiescedStart implements TaskStep, QuiescibleTask {
@@ -87,6 +87,8 @@ class QuiescedStart implements TaskStep, QuiescibleTask {
   /** Restarts a container that was still stopping for a backup when the daemon restarted. That exit is no failure. */
   async restartsAfter(): Promise<boolean> {
     const task = this.#task;
+    // `sinceStartMs` is finite if this daemon started the container, so that no earlier daemon's stop can have ended
+    // it.
     if (Number.isFinite(task.sinceStartMs) || this.#modules.clock.monotonic() > this.#earlierStopEndMs) return false;
     task.markInterrupted();
     return true;

@@ -59,6 +59,7 @@ export class TaskContainer {
    */
   get observed(): ObservedContainer {
     const observed = this.#options.isAdopting() ? this.#asCreated : this.#observed;
+    // An observation with a `kind` is no container, but `unknown` or `absent`.
     if (this.#evaluators.length === 0 || "kind" in observed) return observed;
     const { state } = observed;
     if (state.kind !== "running" && state.kind !== "paused") return observed;
@@ -131,6 +132,7 @@ export class TaskContainer {
     if (generation !== this.#generation) return;
     this.#observed = this.#isOurs(found) ? found : absent;
     if (this.#isOurs(found)) this.#id = found.id;
+    // Another task has adopted the container.
     else if (found) this.#isReleased = true;
   }
 
@@ -249,7 +251,7 @@ export class TaskContainer {
 
   #isOurs(found: Container | undefined): found is Container {
     if (found === undefined) return false;
-    // A user may have renamed it.
+    // The container belongs to this task, or has the known ID and was renamed by a user rather than by another task.
     return taskIdOf(found) === this.#options.taskId || (found.id === this.#id && !hasTaskName(found));
   }
 }

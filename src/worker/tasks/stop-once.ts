@@ -27,9 +27,11 @@ export async function stopOnce(
   if (sidecars) await sidecars;
   const graceSeconds = options?.timeoutSeconds ?? stopGraceSeconds(task.assignment);
   if (await endsByEarlierStop(task, graceSeconds, clock, signal)) return;
+  // Stores when the signal was sent, so that a restarted daemon waits for the exit instead of sending another.
   const onSend = (): void => task.note({ stop: startedAt ? { startedAt, atMs: clock.now() } : undefined });
   try {
     const ownSignal = (options ?? task.assignment.stopOverride)?.signal;
+    // A custom stop signal is sent with `kill`, and the grace period is awaited here. The engine's stop then has none.
     if (ownSignal) {
       onSend();
       await task.container.kill(ownSignal, signal);
@@ -68,6 +70,7 @@ async function endsByEarlierStop(
   while (clock.monotonic() < endMs) {
     await sleep(clock, pollMs, signal);
     await task.container.inspect(signal);
+    // The process that got the signal has ended.
     if (startOf(task) !== stop.startedAt) return true;
   }
   return false;

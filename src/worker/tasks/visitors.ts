@@ -38,9 +38,13 @@ export class Visitors {
   /** Sends the probes of another part of the node, because calls of `sendProbes` must not overlap. */
   readonly sendProbes: SendProbes = (...call) => this.#inTurn(() => this.#modules.sendProbes(...call));
 
-  /** Returns the names of those nodes. Undefined: a peer is silent, and so is the leader. */
+  /**
+   * Returns the names of the nodes that need the task but cannot reach this node. Undefined: that is unknown, because a
+   * peer did not answer its probe, and the leader did not answer either.
+   */
   async lostBy(task: TaskAssignment, signal: AbortSignal): Promise<readonly string[] | undefined> {
     const isOwn = ({ networkId }: TaskAddress): boolean => task.addresses.some((own) => own.networkId === networkId);
+    // The addresses, in the task's networks, of the other nodes' load balancers that did not answer.
     const balancers = (await this.#silentPeers(task)).filter(isOwn).slice(0, askedMax);
     if (balancers.length === 0) return [];
     this.#modules.ask({ taskId: task.id, balancers });
@@ -84,6 +88,7 @@ export class Visitors {
       const network = networkOf(networkId);
       if (network === undefined) return [];
       const { vni, mtu } = network.head;
+      // The host with the task's own address is this node, which need not probe itself.
       const isLocal = (host: string): boolean => [...network.index.on(host)].some(({ ip }) => ip === ownIp);
       return [...network.index.balancers].flatMap(({ ip, host }) => (isLocal(host) ? [] : { networkId, ip, vni, mtu }));
     });

@@ -3,7 +3,9 @@
 
 import { CliError } from "../../errors.ts";
 
+/** The start of an entry: `NAME=` or `export NAME=`. */
 const entry = /(?:export[ \t]+)?([A-Za-z_]\w*)[ \t]*=[ \t]*/y;
+/** The forms of a value, by its first character. Only a `# comment` may follow a closing quote. */
 const values = {
   '"': /"((?:[^"\\]|\\.)*)"[ \t]*(?:#[^\n]*)?(?=\n|$)/sy,
   "'": /'([^']*)'[ \t]*(?:#[^\n]*)?(?=\n|$)/y,
@@ -28,6 +30,8 @@ export function parseEnvFile(content: string, file: string): Record<string, stri
     const first = text.charAt(at);
     const quote = first === '"' || first === "'" ? first : "bare";
     const value = take(values[quote], "needs a closing quote at the end of its value");
+    // In a bare value, a `#` after a blank starts a comment. Within double quotes, a backslash escapes only itself, a
+    // double quote, a dollar sign or a backtick.
     if (quote === "bare") found.set(name, value.replace(/[ \t]#.*/s, "").trim());
     else found.set(name, quote === '"' ? value.replace(/\\(["\\$`])/g, "$1") : value);
   }

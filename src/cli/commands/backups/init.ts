@@ -104,6 +104,7 @@ export const off = verb({
   args: noArguments,
   flags: { yes },
   async run({ flags, client, io }) {
+    // No volume has the name "-", so the response has only the target and its state.
     const { State } = await client.get<BackupList>("/skep/v1/backups", { query: { names: "-" } });
     const question =
       "WARNING! This disables backups and removes the recovery key from the swarm. " +

@@ -34,6 +34,7 @@ export const update = verb({
     const { schedule: Schedule } = flags;
     const Checkouts = flags.checkouts === undefined ? undefined : flags.checkouts === "on";
     if (Checkouts === false && flags.checkouts !== "off") throw new CliError("--checkouts must be on or off");
+    // Either --verify has an invalid value, or none of the three flags was given.
     if (Verify === undefined && (flags.verify !== undefined || (Checkouts ?? Schedule) === undefined))
       throw new CliError(`--verify must be one of ${verifyModes.join(", ")}`);
     await client.post("/skep/v1/backups/update", { body: { Verify, Checkouts, Schedule } });

@@ -69,9 +69,11 @@ function changes(before: Snapshot, after: Snapshot, nowMs: number): readonly Con
       found.push({
         container,
         action,
+        // The status of an ended task has only the time of its end, so its creation stands in for its start.
         atMs: Date.parse(action === "start" && hasEnded(task) ? task.CreatedAt : task.Status.Timestamp),
       });
   }
+  // A container that no task has any more was removed. Adding it to `remaining` reports it only once.
   for (const [id, container] of [...before].reverse()) {
     if (after.has(id) || remaining.has(containerIdOf(container.task))) continue;
     remaining.add(containerIdOf(container.task));

@@ -11,7 +11,10 @@ import { retryDuringOutage } from "../../progress/wait.ts";
 import { ByteProgress } from "../volumes/progress.ts";
 
 const pollMs = 500;
-/** A reason may be a moment older than its fix, such as a node that was just made active. */
+/**
+ * The wait fails only after the drain has been blocked this long, because a cause may have just been removed, as when
+ * another node was made active.
+ */
 const blockedMs = 3_000;
 
 /** Refuses a drain that is known not to finish, before it stops any task. `name`: the node as the user typed it. */
@@ -39,6 +42,7 @@ export async function waitForDrain(name: string, node: Node, { client, io }: Com
       blockedSinceMs = reasons.length === 0 ? undefined : (blockedSinceMs ?? io.monotonic());
       if (blockedSinceMs !== undefined && io.monotonic() - blockedSinceMs >= blockedMs)
         throw failure(name, reasons, `It stays drained until 'skep node update --availability active ${name}'.`);
+      // A terminal redraws the progress bar of the first copy in each round. Every other message is printed once.
       const redrawn = io.stdout.isTerminal ? waits.filter(({ TotalBytes }) => TotalBytes).slice(0, 1) : [];
       const added = waits.filter((step) => !shown.has(step.Message) && !redrawn.includes(step));
       for (const { Message, DoneBytes = 0, TotalBytes = 0 } of [...added, ...redrawn]) {

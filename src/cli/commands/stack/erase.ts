@@ -29,6 +29,7 @@ export const erase = verb({
     }
     print("To be erased:", [...Erased.map(textOf), ...SilentNodes.map((name) => `whatever it has on ${name}`)]);
     print("Not erased:", spared);
+    // Any state but `none` means that an erasure has already begun, so it is resumed without a prompt.
     const isAgreed = State !== "none" || flags.yes || (await confirm(`Erase ${stack}? This cannot be undone.`, io));
     if (!isAgreed) throw new CliError("nothing was erased");
     await client.post(stackPath(stack, "erasure"));

@@ -6,8 +6,9 @@ import type { DeployedChange } from "../decide/operations.ts";
 type Change = Pick<DeployedChange, "name" | "action" | "dependencies" | "after">;
 
 /**
- * The command's own service and its owners, with the services that cannot be sent before them: sidecars, and those that
- * wait for a port or a route. `successors`: see moved-routes.ts.
+ * The command's own service and, if that is a sidecar, its owners. With them come the services that cannot be sent
+ * before them: their sidecars, and those that wait for a port or a route. `successors`: for each service, those that
+ * take over its routes.
  */
 export function lastServices(
   changes: readonly Change[],
@@ -19,6 +20,7 @@ export function lastServices(
     byName.get(name)?.dependencies.flatMap(({ service, isOwner }) => (isOwner ? service : [])) ?? [];
   const last = new Set(own === undefined ? [] : [own]);
   for (const name of last) for (const owner of ownersOf(name)) last.add(owner);
+  // If the deploy changes none of them, the command is not at risk.
   if ([...last].every((name) => (byName.get(name)?.action ?? "keep") === "keep")) return new Set();
   for (const name of last)
     for (const each of changes)

@@ -25,7 +25,7 @@ export function withPresentGroupNames(
   });
 }
 
-/** By the name that the conversion has chosen. */
+/** Maps the name that the Compose file would give a group to the name that the group has in the swarm, and keeps. */
 function keptNames({ file, roles, orphans }: Selection, members: readonly Service[]): ReadonlyMap<string, string> {
   const groups = new Map(file.services.map(({ name, group }) => [name, group]));
   const chosen = new Set(groups.values());
@@ -34,6 +34,7 @@ function keptNames({ file, roles, orphans }: Selection, members: readonly Servic
   const present = Map.groupBy(members, ({ Spec }) => Spec.Labels?.[placementGroup.name] ?? "");
   return new Map(
     [...present].flatMap(([name, services]) => {
+      // Only a generated name is kept, and only if the file no longer uses it and a member is not being deployed.
       if (!name.startsWith(`${file.name}_`) || chosen.has(name) || !services.some(isLeftAlone)) return [];
       const [group, ...others] = new Set(services.flatMap((each) => groups.get(objectName(each)) ?? []));
       // A group that is not named after a service has its name from the user.

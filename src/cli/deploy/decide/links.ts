@@ -10,11 +10,12 @@ export function withResolvableLinks(
   file: ReadStack,
   { members, networks }: Snapshot,
 ): { readonly file: ReadStack; readonly warnings: readonly string[] } {
+  // `offBridge` is the same stack on the project's networks. It exists only if a service on the bridge has links.
   const { offBridge } = file;
   if (offBridge === undefined) return { file, warnings: [] };
   const problem = "links do not resolve on the default bridge network";
   const bridged = file.services.filter(({ spec }) => targetsOf(spec).includes("bridge")).map(({ name }) => name);
-  // The list lacks the IDs that the swarm has for the engines' own networks.
+  // A deployed spec names networks by ID. An ID that is no swarm network in the list is an engine's, such as `bridge`.
   const isOfEngine = (id: string): boolean => !networks.some(({ Id, Scope }) => Id === id && Scope === "swarm");
   if (members.some(({ Spec }) => bridged.includes(Spec.Name ?? "") && targetsOf(Spec).some(isOfEngine)))
     return { file, warnings: [`${problem}. To leave it, run 'skep compose -p ${file.name} down' and then 'up'`] };

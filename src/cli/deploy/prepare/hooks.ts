@@ -20,6 +20,7 @@ export async function withUsableHooks(
 ): Promise<ReadStack> {
   const hooked = members.filter(({ Spec }) => Spec.TaskTemplate.ContainerSpec?.Hooks).map(objectName);
   if (hooked.length === 0 && !file.services.some(({ spec }) => spec.TaskTemplate.ContainerSpec?.Hooks)) return file;
+  // `accepted` lists the Compose keys that the user has agreed to do without, such as `services.web.post_start`.
   const { accepted } = record ?? (await readRecord(file.name, client));
   const ignored: string[] = [];
   const services = file.services.map((service) => {
@@ -32,7 +33,7 @@ export async function withUsableHooks(
       ignored.push(`${file.name}: ${path}: ignored: the project was created without this hook`);
       return [];
     });
-    // An absent field would keep its value.
+    // `Hooks` is sent even if it is empty, because an update without the field would keep the stored hooks.
     return { ...service, spec: withContainer(service.spec, { Hooks: Object.fromEntries(kept) }) };
   });
   warn(ignored, io);

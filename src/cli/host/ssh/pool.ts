@@ -31,6 +31,7 @@ export class SshPool {
     const known = this.#connections.get(key);
     if (known !== undefined) {
       if ((await known).isOpen) return known;
+      // Another caller has replaced the broken connection meanwhile.
       if (this.#connections.get(key) !== known) return this.connection(target);
     }
     const opening = this.#open(target);

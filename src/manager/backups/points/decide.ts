@@ -30,6 +30,7 @@ export function decidePoints(
   const uploading = new Set(open.flatMap(({ at, volume }) => (at ? volume : [])));
   const failures: PointDecision["failures"][number][] = [];
   const starts: Work[] = [];
+  // The points of one request and one backup group are taken together, so they start or fail together.
   const runs = Map.groupBy(open, ({ owner, run, volume }) => `${owner} ${run || planOf.get(volume)?.group}`);
   for (const points of runs.values()) {
     const [first] = points;
@@ -47,6 +48,7 @@ export function decidePoints(
       point: first,
     });
   }
+  // The volumes whose data a stack's rollback is restoring.
   const restoring = [...view.table("stackLock").all()].flatMap(
     ({ rollback }) => rollback?.steps.filter(isDataStep) ?? [],
   );
@@ -57,6 +59,7 @@ export function decidePoints(
   };
 }
 
+/** Says why a point has failed for good. Undefined: it can go on, or only has to wait for a `brief` blocker. */
 function obstacleOf(view: View, { at, volume, nodeId }: OwnedPoint, plan?: BackupPlan): string | undefined {
   const settings = view.cluster?.backups;
   if (settings?.isSuspended !== false) return `backups are ${settings ? "suspended" : "off"}`;

@@ -114,6 +114,7 @@ export class CheckoutRecovery {
     const listed = await this.#target.snapshotsOf(id, signal);
     const snapshot = this.#target.choose(id, listed, request.choice ?? {});
     const mounted = (checkout?.paths ?? []).map(({ path }) => path);
+    // The directories with a *home*, a node to which Skep ties their data. They have backups of their own.
     const apart = homedDirectories(store);
     // The snapshot may have a directory from before it got a home, whose own backup is newer.
     const excluded = request.isOnlyIfLost ? apart.filter((path) => store.table("backup").get(path)?.last) : [];
@@ -139,6 +140,7 @@ export class CheckoutRecovery {
     );
     const { donePaths, leftPaths } = await this.#modules.archives.recorded("restore", [id], node.id, restoring);
     await writer.update((tx) => {
+      // Clears a failure about vanished paths once all are back, and notes the node that has the files.
       change(tx, id, ({ last, failure }) => ({
         failure:
           failure?.vanishedPaths.length && failure.vanishedPaths.every((path) => donePaths.includes(path))

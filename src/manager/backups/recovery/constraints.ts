@@ -5,7 +5,10 @@ import type { UnmetConstraint } from "../../../docker/index.ts";
 import { nodeName, placementConstraints, satisfies } from "../../../model/index.ts";
 import { specOf, type View } from "../../../store/index.ts";
 
-/** The constraints that ask for something which the only node lacks. Any worker has its role. */
+/**
+ * The `==` constraints that the restored swarm's only node does not meet. Those on `node.role` are left out, because a
+ * new node gets its role by joining.
+ */
 export function unmetConstraints(view: View, nodeId: string): readonly UnmetConstraint[] {
   const self = view.table("node").get(nodeId);
   const services = new Map<string, string[]>();

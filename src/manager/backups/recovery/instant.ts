@@ -22,6 +22,8 @@ export interface SavedMember {
  */
 export function snapshotInGroup({ snapshots, latest }: SavedMember, scheduled: readonly SavedMember[]): BackupSnapshot {
   const previous = snapshots[snapshots.indexOf(latest) - 1];
+  // The snapshot before is no choice if it is of no group run, is unconfirmed, or holds another data set
+  // (`generation`).
   if (previous?.run === undefined || previous.isUnconfirmed || previous.generation !== latest.generation) return latest;
   return scheduled.some((other) => other.latest.run === previous.run) ? previous : latest;
 }

@@ -1,4 +1,5 @@
-// Presents the restore points of a pool as snapshots. Only the volume's home has them, so they need no backup target.
+// Presents the *restore points* of a storage pool, its local file system snapshots, as backup snapshots. Only the
+// volume's *home*, the node that stores it, has them, so they need no backup target.
 
 import { type Clock, newId, type Random, SwarmError, Wake } from "../../../base/index.ts";
 import { TransferStep } from "../../../gen/skep/v1/transfer.ts";
@@ -64,7 +65,10 @@ export class PoolPoints {
     return pool.points.map(({ id, timeMs }) => ({ ...common, ...place, id, timeMs }));
   }
 
-  /** Without `snapshotId`, the source is the set-aside copy `volume`. `labels`: those of a new volume. */
+  /**
+   * The source for a restore from a point. With an empty `snapshotId`, `volume` names a copy that was set aside
+   * earlier, and that copy is the source. `labels`: those of a new volume.
+   */
   sourceOf(volume: string, snapshotId: string, labels: BackupSnapshot["labels"] = {}): RestoreSource {
     const { jobs } = this.#modules;
     return {
@@ -103,7 +107,8 @@ export class PoolPoints {
     const { jobs, clock, random } = this.#modules;
     const pipes = new Pipes(clock, signal);
     const read = new Wake();
-    // The node closes its pipe after the leader's end, so that end must come after the last byte.
+    // The leader sends nothing, but keeps its direction open until it has read the last byte, because the node closes
+    // the pipe as soon as that direction ends.
     const pipe = pipes.open(async function* () {
       await read.wait(pipes.signal);
       yield* [];

@@ -53,6 +53,7 @@ export class StandbyRecovery {
   async describe(losses: Losses, signal: AbortSignal): Promise<readonly LostVolume[]> {
     const { store } = this.#modules;
     const { candidates, silent } = await this.#ask(losses, signal);
+    // A volume whose standby's node did not answer must wait for it, and so must any snapshot that includes it.
     const waiting = losses.flatMap(([row]) => {
       const nodeId = standbyOf(store, row)?.nodeId ?? "";
       return silent.has(nodeId) ? silentStandbyVolume(row, nodeNameById(store, nodeId)) : [];
@@ -113,9 +114,11 @@ export class StandbyRecovery {
     const backups = await this.#compare(candidate, signal);
     if (backups.areNewer) return [];
     const doubts = doubtsOf(candidate, losses);
+    // A snapshot is restored as a whole, so one volume in doubt holds back all the others.
     const [doubt] = doubts;
     if (doubt) return names.map((name) => doubts.find(({ Name }) => Name === name) ?? heldVolume(name, doubt.Name));
     const shared = [...backups.warnings, ...warningsOf(store, candidate)];
+    // The warnings about the whole snapshot are shown once, with its last volume.
     return names.map((Name, at) => {
       const Plan = planOf(store, candidate, Name, at === names.length - 1 ? shared : []);
       return { Name, Group: names[0] ?? Name, Plan };

@@ -95,6 +95,7 @@ export class VolumeRun {
       await Promise.allSettled(
         volumes.map((id) => this.#home.step(id, { step: TransferStep.PREPARE, isSnapshot: true })),
       );
+    // `isHeld`: the volumes' writers are still paused, and resume once the deploy's tasks have started.
     if (point && instant.isHeld) await this.#endPause(point);
     for (const plan of plans) {
       const outcome = await outcomeOf(claimed.then(() => this.#uploadPoint(plan, instant)));
@@ -102,6 +103,7 @@ export class VolumeRun {
       if (error instanceof Displaced) throw error;
       signal.throwIfAborted();
       const isLost = error instanceof RemovedCopy || lacksRoom(error);
+      // After a failed upload, the copy stays for another try, unless it is gone or the disk is short of space.
       const keepsCopy = "error" in outcome && !isLost && pacing.mayRetryUpload(plan.id);
       if (!keepsCopy) this.#home.kept.delete(plan.id);
       this.#outcomes.set(plan, "error" in outcome ? { error, keepsCopy } : outcome);
@@ -115,7 +117,10 @@ export class VolumeRun {
     if (result) this.#copies.pauseOf(point.volume, result);
   }
 
-  /** A target that does not answer costs the tasks no pause, and a restore point is taken at the last moment. */
+  /**
+   * Delays the pause until the target has answered, so that an unreachable one costs the tasks no pause. A restore
+   * point also waits for the last moment before the deploy's tasks start.
+   */
   async #untilPauseIsDue(claimed: Promise<void>): Promise<void> {
     const { point, plans } = this.#work;
     await claimed;
@@ -190,6 +195,7 @@ export class VolumeRun {
       for (const [{ plan }, outcome] of await this.#saveInSomeWay(members, claimed)) this.#outcomes.set(plan, outcome);
     } catch (error) {
       const services = [...Map.groupBy(members, ({ plan }) => plan.service?.id).values()];
+      // Separate pauses cannot help a single service, and would not give a restore point its single instant.
       const isWhole = services.length === 1 || this.#work.point !== undefined;
       if (isWhole || this.#context.signal.aborted || isKind(error, "Unavailable")) throw error;
       await claimed;

@@ -78,6 +78,7 @@ export class Credentials {
       const expiresAt = validMs === undefined ? credential.expiresAt : wallTime(clock.now() + validMs);
       tx.put("credential", { ...credential, rights, expiresAt, ...(resumes && { isSuspended: undefined }) });
       const losesRights = rights && credential.rights && hasLostRights(credential.rights, rights);
+      // A loss of rights triggers a backup of the state, so that a restore of the swarm does not give them back.
       if (losesRights || millis(expiresAt) < millis(credential.expiresAt)) saveRevocation(tx);
       return credential.id;
     });

@@ -62,6 +62,7 @@ export function dataAtRisk(view: View, changes: readonly Change[], others: reado
   return plans.flatMap(({ id, group }) => (groups.has(group) ? id : [])).sort();
 }
 
+/** Whether the changed service may migrate the data of `other`, such as its database. */
 function mayReach(view: View, { spec, migrates }: Change, other: Writer): boolean {
   // A run of a schedule is no part of a deploy.
   if (scheduleSettingsOf(spec) !== undefined) return false;
@@ -142,7 +143,10 @@ export function newPoints(view: View, volumes: readonly string[]): readonly Rest
     .map((volume) => RestorePoint.fromPartial({ ...shared, volume, ...(pooled.has(volume) && { isInPool: true }) }));
 }
 
-/** A user deploys without these points. They are listed all the same, so that no later point passes for them. */
+/**
+ * The points that a user has chosen to deploy without. They are listed all the same, so that a rollback does not
+ * mistake a later point for the data from before this deploy.
+ */
 export function skippedPoints(volumes: readonly string[], error: string): readonly RestorePoint[] {
   return volumes.slice(0, pointsMax).map((volume) => RestorePoint.fromPartial({ volume, error }));
 }

@@ -202,6 +202,7 @@ function planReturn(inputs: Inputs, member: ReleasedService): Part {
   const { name, after } = member;
   const service = stack.services.get(name);
   if (stack.runsOnce(member)) {
+    // A job is never rolled back. That needs a warning only if it has since been removed, or is no longer such a job.
     const isOther = service === undefined || !stack.runsOnce(service);
     return { warnings: isOther ? [`${name} is not rolled back, because that would run the job again.`] : [] };
   }
@@ -238,7 +239,7 @@ function planReturn(inputs: Inputs, member: ReleasedService): Part {
   };
 }
 
-/** The deploy may have rotated a secret or config of a service that it did not reach. */
+/** For a service whose spec stays: restores only the secrets and configs that the failed deploy has rotated. */
 function planUnsent(stack: Stack, member: ReleasedService, { since }: Undo): Part {
   const { view } = stack;
   const present = stack.specOf(member);
@@ -336,8 +337,9 @@ function validateSteps(
     const { service: name, data } = finding;
     const writer = stack.services.get(finding.formerService ?? "");
     if (writer === undefined) return finding;
-    // What a program wrote before it failed at its start must not stand in the way.
+    // The service failed at its start, so its writes must not block the rollback. A risk becomes a mere warning.
     if (!mayHaveWritten(stack, writer, nowMs)) return finding.risk ? { ...finding, remedies: undefined } : [];
+    // An automatic rollback is refused if it puts written data at risk, or hands a database's files to another service.
     if (!isAutomatic || (!finding.risk && databaseOf(stack, stack.specOf(writer), facts) === undefined)) return finding;
     const text = `${writer.name} may have written to ${data}, which ${name} would ${finding.risk ? "not get" : "get back"}, so nothing was rolled back`;
     return {

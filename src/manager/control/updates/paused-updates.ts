@@ -23,11 +23,13 @@ export function isPauseOver(view: View, service: Service): boolean {
   if (!isPausedByFailure(service)) return false;
   const tasks = [...view.table("task").by("service", service.id)].sort((a, b) => createdAtMs(b) - createdAtMs(a));
   const slots = [...Map.groupBy(tasks, (task) => task.slot || task.nodeId).values()];
+  // A service that is not stopped has recovered once every slot runs the new spec.
   if (!isStopped(service)) {
     const hasRecovered = (task: Task) => isUpToDate(view, task) && isTaskRunning(view, task);
     return slots.length > 0 && slots.every((slot) => slot.some(isWanted) && slot.filter(isWanted).every(hasRecovered));
   }
-  // The start replaces every task anyway, so a restart that had not reached a replica does not count.
+  // A stopped service has recovered if the last task of each slot had the new spec. The start replaces every task
+  // anyway, so a forced restart or a scale that had not reached a replica does not count.
   const hasSpec = (task: Task) =>
     isUpToDate(view, task) || isMinor(releaseChanges(taskSpecOf(view, task), specOf(view, service)));
   // A start-first update may have given up a newer task, and kept an older one until the stop.

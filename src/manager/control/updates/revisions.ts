@@ -12,6 +12,8 @@ import { withSharedVolumes } from "../volumes/replicas.ts";
 /** Writes `spec` as a new revision of the service; the caller points to it. */
 export function putRevision(tx: Transaction, serviceId: string, number: number, given: ServiceSpec): void {
   const service = tx.table("service").get(serviceId);
+  // Notes whether the replicas share their volumes, and leaves out the retained anonymous volumes, which are not part
+  // of a stored spec.
   const spec = withKeptMounts(withSharedVolumes(tx, given, service && specOf(tx, service)), []);
   const revision = { id: revisionId(serviceId, number), meta: undefined, serviceId, number, spec, author: tx.author };
   requireStorableSpec(tx, spec);

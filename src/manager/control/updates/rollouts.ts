@@ -57,7 +57,7 @@ function promoted(view: View, service: Service, nowMs: number): Service {
     (task) => roleOf(task) === "canary" && isWanted(task) && isUpToDate(view, task),
   );
   const running = canaries.filter((task) => isTaskRunning(view, task) && !task.status?.err).length;
-  // The updater has not counted the canaries before it has set the time.
+  // Until the updater sets `startedAt`, it has not counted the canaries, so at least one is required.
   const wanted = Math.max(status.canary.wanted, canaries.length, status.startedAt ? 0 : 1);
   if (running >= wanted) return withCanariesPromoted(service, "by a user", nowMs);
   throw refusal(
@@ -68,7 +68,8 @@ function promoted(view: View, service: Service, nowMs: number): Service {
 function paused(view: View, service: Service, nowMs: number): Service {
   const status = service.updateStatus ?? updateAboutToStart(view, service, nowMs);
   if (status === undefined || isOver(status)) throw refusal(`service ${service.name} has no update to pause`);
-  // An update that a failure has paused keeps its message.
+  // An update that a user or a failure has paused stays as it is. One that only waits with its canaries is paused
+  // again, which cancels their automatic promotion.
   if (status.isPausedByUser || (isPaused(status) && !status.canary)) return service;
   const isRollback = status.state === UpdateState.ROLLBACK_STARTED;
   const updateStatus = {

@@ -210,8 +210,8 @@ function restartsAfter(
 function rollBack(tx: Transaction, service: Service, now: WallTime): void {
   // The user's deploy has just failed before it changed this service, so there is nothing to undo yet.
   if (staysOnRollback(tx, service, tx.author, millis(now))) {
-    // This counts as a change, so the next rollback goes further.
-    // The status of a manual rollback may be what holds the stack.
+    // The new `specVersion` makes the next rollback go to the previous spec. The status stays while an update runs, or
+    // after a user's rollback, because that may be what blocks the stack's automatic deploys.
     const updateStatus = isUpdating(service) || service.rolledBack?.user ? service.updateStatus : undefined;
     return tx.put("service", { ...service, specVersion: tx.version + 1, updateStatus });
   }

@@ -80,6 +80,7 @@ export function recordDirectories(
     if (isOnlyRead && old.includes(path) && !next.includes(path) && servicesWriting(tx, path).length <= 1) {
       if (row) tx.delete("mountedFolder", id);
     } else if (row === undefined || row.isOnlyRead !== (isOnlyRead ?? row.isOnlyRead)) {
+      // The directory has no row yet, or the search has changed whether it is only read.
       const wasLeft = [...tx.table("leftFolders").all()].some(({ targets }) => Object.hasOwn(targets, id));
       // The time 0 makes every file count as written, for a directory that a removed service wrote or that has a home.
       const since = wallTime(mountedSinceMs(tx, path) ?? (wasLeft || tx.table("volume").get(path) ? 0 : sinceMs));
@@ -125,6 +126,7 @@ export function leftDirectoriesOf(
   // A row without a home means that a user has given the data up.
   const isForgotten = (id: string): boolean => view.table("volume").get(id)?.home === "";
   return [...left, ...homed].filter(
+    // A directory that is known only by its home is left out if a service still writes it.
     ({ id, target }) => !isForgotten(id) && (target || servicesWriting(view, id).length === 0),
   );
 }

@@ -34,6 +34,7 @@ export async function awaitRecentWrites(
   const written = new Set(
     responses.flatMap(({ copies = [] }) => copies.flatMap(({ name, isWritten }) => (isWritten ? name : []))),
   );
+  // The nodes also report these writes in their tasks' statuses. Wait until those have reached the store.
   while (unwritten().some(({ name }) => written.has(name)) && clock.monotonic() < endMs)
     await sleep(clock, pollMs, signal);
 }

@@ -149,7 +149,7 @@ export class SiteFeed implements ProxyFacts {
   confirmations(name: string): { readonly serving: number; readonly waiting: number } {
     const working = this.statesOf(name).filter(({ node }) => this.faultOf(node.id) === "");
     const isNeeded = needsChallenges(this.#view, name);
-    // Such a proxy still forwards the challenges to the application.
+    // A proxy that still forwards the challenges to the application counts as waiting.
     const forwards = (node: Node) => isNeeded && this.#setOf(node.id)?.served?.sites.get(name)?.passesChallenges;
     const waiting = working.filter(({ node, state }) => state === "waiting" || forwards(node)).length;
     return { serving: working.length - waiting, waiting };
@@ -208,6 +208,7 @@ function isUp(node: Node): boolean {
 
 function runsProxy(view: View, node: Node): boolean {
   const ingress = ingressOf(view);
+  // The level is 0 until the node has announced which version of the stored format it supports.
   if (isProxyOff(node) || nodeLevel(node) <= 0) return false;
   return !ingress || !networkUnsupportedReason(node, ingress);
 }

@@ -100,6 +100,7 @@ function similarKey(key: string, known: readonly string[]): string | undefined {
 
 /** `db-1` and `db-2` are two hosts, and `zone-a` and `zone-b` two zones. Neither is a typing error of the other. */
 function mayBeMistypedAs(word: string): (other: string) => boolean {
+  // Masks numbers and a last single letter: `db-1` becomes `db-#`, and `zone-a` becomes `zone-#`.
   const stem = (text: string): string => text.toLowerCase().replace(/\d+[a-z]?|(?<=[-_.])[a-z]$/g, "#");
   return (other) => word.length > 3 && stem(other) !== stem(word);
 }

@@ -68,6 +68,7 @@ export const volumeKinds = {
       if (!fault) return undefined;
       const message = `The ${dataName(Name)} on ${Home?.Hostname} needs attention, because ${fault}.`;
       const remedy = `remove the cause, and Skep tries again: 'skep doctor --snapshots' checks the node`;
+      // `nodeId` is set once the data is inside its storage pool, so that a fault of the pool affects the data itself.
       return { severity: nodeId ? "failure" : "warning", message, remedies: [remedy] };
     },
   },

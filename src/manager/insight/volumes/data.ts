@@ -52,6 +52,8 @@ export function volumeRecords(view: View): readonly VolumeRecord[] {
 }
 
 export function* volumeRecordsInSteps(view: View): Generator<void, readonly VolumeRecord[]> {
+  // `nested`: anonymous volumes that are mounted inside another volume. `left`: volumes of which a departed replica has
+  // left a copy on its node. Both are problems, even for a volume without a row.
   const nested = (yield* mapInSteps(view.table("service").all(), (service) => nestedVolumesOf(view, service))).flat();
   const left = departedRowsOf(view).map(({ id }) => id);
   if (view.table("volume").size + nested.length + left.length === 0) return [];
@@ -129,6 +131,7 @@ export function* summarizeData(
 
 /** The services whose only copy stays behind when their node fails. */
 function servicesAtRisk(view: View): readonly Service[] {
+  // Retained anonymous volumes do not count, and a bind-mounted directory counts only if Skep tracks it in a row.
   const hasOnlyCopy = (spec: ServiceSpec, { id }: Service): boolean =>
     localDataOf(withKeptMounts(spec, []), id, 1).some(
       (data) => data.isOnlyCopy && (!isBindDirectory(data.id) || view.table("volume").get(data.id) !== undefined),
@@ -141,7 +144,11 @@ function servicesAtRisk(view: View): readonly Service[] {
     .sort((a, b) => compareNatural(a.name, b.name));
 }
 
-/** Warns of the swarm's policy `prefer`. A user who set the label has chosen the risk, and an exception is a problem. */
+/**
+ * Warns if the whole swarm has the data policy `prefer`, which lets a task start on another node without its data. A
+ * service with that label has chosen the risk, and is left out. One that kept `prefer` through an upgrade is reported
+ * as a problem instead.
+ */
 function dataRiskText(view: View, atRisk: readonly Service[]): string | undefined {
   if (settingOf("data-policy", view.cluster) !== "prefer") return undefined;
   const names = atRisk

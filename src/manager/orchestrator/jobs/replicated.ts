@@ -17,7 +17,10 @@ export interface JobLimits {
   readonly totalCompletions: number;
 }
 
-/** The steps of the current execution. Tasks of earlier ones stay as history in slots that are used again. */
+/**
+ * The steps of the current execution. Tasks of earlier ones stay as history in slots that are used again. Without
+ * `mayGrow`, it creates no tasks.
+ */
 export function* runJob(
   context: ServiceContext,
   tasks: readonly Task[],
@@ -84,8 +87,8 @@ function byKeepPriority(live: ReadonlyMap<number, boolean>): readonly number[] {
 }
 
 /**
- * Removes the slots with their history, so that none is mistaken for one that failed for good. A slot's only attempt
- * runs to its end, because the slot would otherwise start again later.
+ * Removes the slots with their history, so that none is mistaken for one that failed for good. In a job that runs at
+ * most once, a task is left to finish, because its slot would otherwise run again later.
  */
 function remove(context: ServiceContext, tasks: readonly Task[], slots: readonly number[]): readonly Step[] {
   const gone = new Set(slots);

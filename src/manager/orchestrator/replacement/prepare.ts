@@ -83,12 +83,13 @@ function awaitCandidate(context: ServiceContext, handover: Handover): RuleDecisi
   if (isUnreachable(context, candidate)) return wait;
   // The old task stays on its drained node until another node has the files that it reads.
   if (lacksNode(candidate) && context.awaitsCopy(old)) return wait;
-  // No update goes on without addresses. A drain does, and frees an address.
+  // The candidate finds no free IP address. An update then waits, but a drain stops the old task, which frees one.
   const isUnaddressed = candidate.wait?.stage === WaitStage.ALLOCATOR && !mayStay(context, old);
   const needsOldResources = lacksNode(candidate) || isUnaddressed;
   // The only writer of a bind-mounted directory never stops early, because no other node may have that directory.
   if (needsOldResources && !needsDirectory(context, old)) return awaitPull(context, handover);
-  // A restore point that cannot be taken stops no running task either.
+  // `preparing`: the deploy's restore point, a backup of the data, is not ready. If it fails, the old task must still
+  // run.
   return stateOf(candidate) === TaskState.READY && candidate.startHold !== "preparing" ? undefined : wait;
 }
 

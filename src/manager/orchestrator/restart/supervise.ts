@@ -93,6 +93,7 @@ export function supervise(context: ServiceContext, tasks: readonly Task[]): Supe
   const forEach = (selected: readonly Task[], decide: typeof decideReplacement): void => {
     for (const { id } of selected.toSorted(youngestFirst)) {
       const task = slot.find((each) => each.id === id);
+      // A task *on trial* is a replacement that is never restarted. Only the rule of its old task decides about it.
       if (task && isWanted(task) && !isOnTrial(context, task, slot)) follow(decide(context, task, slot));
     }
   };
@@ -150,6 +151,7 @@ function handleEnd(context: ServiceContext, task: Task, slot: readonly Task[]): 
 }
 
 function handleTerminal(context: ServiceContext, task: Task, slot: readonly Task[]): Decision {
+  // The task has the revision of a failed update, which its slot abandons for the last good one.
   if (isGivenUp(context, task, slot))
     return { step: [...countEarlyEnd(context, task), ...fallBack(context, task, slot)] };
   // An orphan's node was removed while the task ran there.
@@ -203,7 +205,8 @@ function handleExit(context: ServiceContext, task: Task, slot: readonly Task[]):
   if (delayMs > 0) return { step: [], requeueAfterMs: delayMs };
   const policy = serviceRestartPolicy(context.specOfTask(task));
   const stop = [...countEarlyEnd(context, task), ...stopStep(task)];
-  // A candidate that has never run is tried again under any policy. Otherwise the updater would do so without a delay.
+  // A *candidate*, the delayed replacement that a running task waits for, is tried again under any restart policy.
+  // Otherwise the updater would do so without a delay.
   const isRetried = mayRestart(policy, task) || handoverIn(context, slot)?.candidate === task;
   const mayFollow = mayReplaceOn(context, task.nodeId) && isRetried;
   if (!mayFollow || hasSuccessor(context, task, slot)) return { step: stop };
@@ -228,14 +231,15 @@ function handleDelayed(context: ServiceContext, task: Task, slot: readonly Task[
   const waits = stopping.map((other) => context.waitLeftMs(other, stopTimeoutMs(context.specOfTask(other), other)));
   const waitMs = Math.max(remainingDelayMs(context, task.restart), ...waits);
   if (waitMs > 0) return { step: [], requeueAfterMs: waitMs };
-  // Beside a task on a silent node, this one waits for its own node first, in case the scheduler chooses that same one.
+  // If the slot has a task on a silent node, this one stays delayed until it has a node, because the scheduler may
+  // choose that same one.
   if (stateOf(task) < TaskState.ASSIGNED && delaysUnplaced(context, slot)) return monitorTask(context, task, true);
   return { step: [{ kind: "desire", taskId: task.id, desired: targetState(context) }] };
 }
 
 /**
- * Whether a start-first slot that rolls back may start the task beside its only other one, which stops. Nothing serves
- * meanwhile.
+ * Whether the task may start without waiting for the slot's only other task to stop. That applies when a start-first
+ * slot rolls back, because nothing serves meanwhile, unless either task has a host port or single-writer data.
  */
 function mayHurry(context: ServiceContext, task: Task, slot: readonly Task[]): boolean {
   const isRollback = isRollingBack(context.service);

@@ -7,7 +7,10 @@ import type { OldCopy, Volume } from "../../../gen/skep/v1/volume.ts";
 import { copyTransitions, isCopyLost, isResponsive, withoutRenames } from "../../../model/index.ts";
 import { homesInTree, type Transaction, type View } from "../../../store/index.ts";
 
-/** The ID keeps two copies of the same second apart. */
+/**
+ * The suffix of a renamed, or *set-aside*, copy: the time, and a part of the ID that keeps two copies of the same
+ * second apart, as in `20260102T030405Zab12`.
+ */
 export function asideSuffix(atMs: number, id: string): string {
   return new Date(atMs).toISOString().replace(/[-:]|\.\d+/g, "") + id.slice(0, 4);
 }
@@ -16,7 +19,10 @@ export function hasPendingCopy({ oldCopies }: Volume): boolean {
   return oldCopies.some(({ isSetAside }) => !isSetAside);
 }
 
-/** Whether the entry no longer stands for an old copy: its node was removed, or has a home in that tree again. */
+/**
+ * Whether the entry no longer stands for an old copy: its node was removed, or has again become the *home*, the node
+ * with the current data, of this directory, a parent or a child.
+ */
 export function isVoid(view: View, { id }: Volume, { nodeId, isSetAside }: OldCopy): boolean {
   if (view.table("node").get(nodeId) === undefined) return true;
   return !isSetAside && homesInTree(view, id).some(({ home }) => home === nodeId);
@@ -25,6 +31,7 @@ export function isVoid(view: View, { id }: Volume, { nodeId, isSetAside }: OldCo
 /** The copy to rename now. It stays while the data may return to it, or while it may be the best one left. */
 export function dueOldCopy(view: View, row: Volume): OldCopy | undefined {
   const isUp = (nodeId: string): boolean => isResponsive(view.table("node").get(nodeId));
+  // `arrival` is set while a finished move can still be undone, and `isUnverified` after the restore of a swarm.
   if (row.move || row.arrival || row.isUnverified || isCopyLost(row) || !isUp(row.home)) return undefined;
   return row.oldCopies.find((each) => !each.isSetAside && isUp(each.nodeId) && !isVoid(view, row, each));
 }
@@ -38,6 +45,7 @@ export function dropVoidCopies(tx: Transaction, path: string): void {
     );
 }
 
+/** Notes the rename in the rows of the directory and of its parents and children. */
 export function recordSetAside(tx: Transaction, path: string, { nodeId, suffix }: OldCopy): void {
   for (const row of homesInTree(tx, path)) {
     const renamed = { nodeId, name: row.id, suffix, mayHaveSetAside: true };

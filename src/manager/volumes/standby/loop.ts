@@ -1,4 +1,5 @@
-// Keeps a row for each pool that asks for a standby, runs the cycles of each row, and records what they achieve.
+// Keeps a row for each storage pool that asks for a *standby*: a copy on a second node. Runs the *cycles* of each row,
+// which send a snapshot from the *home*, the node with the data, to the standby, and records what they achieve.
 
 import { type Environment, newId, SwarmError } from "../../../base/index.ts";
 import { LeaseState, type Standby } from "../../../gen/skep/v1/standby.ts";
@@ -74,6 +75,8 @@ export class StandbyLoop extends LeaderLoop<Modules> {
     return attempt()
       .catch(attempt)
       .catch(async (error: unknown) => {
+        // The nodes reject an *epoch* below the highest that they have seen, as after a restore of the swarm. The row's
+        // epoch is then raised, and the cycle is repeated.
         const { neededEpoch: epoch } = cycles;
         if (epoch <= row.epoch || signal.aborted) throw error;
         await this.#watchOf(row).upkeep.update((now) => now.epoch === row.epoch && withNodes(now, { epoch }));
@@ -197,7 +200,7 @@ export class StandbyLoop extends LeaderLoop<Modules> {
     });
   }
 
-  /** Many full copies at once would delay the cycles of the home's other pools. */
+  /** Whether a first copy must wait its turn. Many full copies at once would delay the home's other cycles. */
   #awaitsTurn(row: Standby, watch: Watch): boolean {
     if (row.isComplete || (watch.cycles && keyOf(watch.cycles.row) === keyOf(row))) return false;
     this.#stop(watch);
@@ -208,6 +211,7 @@ export class StandbyLoop extends LeaderLoop<Modules> {
   /** The row with what the cycles have achieved, unless it says that already. */
   #reportOf(row: Standby, { cycles, upkeep, textDueMs }: Watch): Standby | undefined {
     const { store, locks } = this.modules;
+    // The row adopts a higher epoch from the nodes, unless a takeover by the standby may be raising it right now.
     const mayBePromoting = row.volumes.some((id) => locks.has(id) || store.table("volume").get(id)?.move);
     if (cycles && cycles.neededEpoch > row.epoch && !mayBePromoting)
       return withNodes(row, { epoch: cycles.neededEpoch });

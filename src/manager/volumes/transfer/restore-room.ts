@@ -21,6 +21,7 @@ export function restoreRoom(
   { free, hasFiles = false }: Pick<TransferResult, "free" | "hasFiles">,
 ): { readonly keptFree?: TreeSize; readonly warnings: readonly string[] } {
   if (free === undefined) return { warnings: [] };
+  // The restore is a *second copy* if it gets another name, or if the volume still has its current files.
   const keptFree = roomDuringRestore(bytes, free, isCopy || hasFiles);
   if (!crowdsTasks(bytes, free.bytes)) return { keptFree, warnings: [] };
   if (!isCopy && !hasFiles)

@@ -1,4 +1,5 @@
-// Takes one group into Skep or back: looks at both swarms, asks for the next step, and carries it out.
+// Migrates one group of services from Docker's swarm into Skep, or back: looks at both swarms, asks for the next step,
+// and carries it out.
 
 import { messageOf } from "../../../base/index.ts";
 import { filtersParam } from "../../../cli/client.ts";
@@ -78,17 +79,20 @@ export class Driver {
     return true;
   }
 
-  /** Whether the group now runs in Docker. */
+  /**
+   * Returns whether the group runs in Docker again. `earlier` is the downtime of a failed move that this call undoes.
+   */
   async back(given: GroupRecord, earlier?: Downtime): Promise<boolean> {
     const { progress } = this.#parts;
     progress.activity(given.name, "inspecting both swarms");
+    // Records on which nodes Skep has the services' data, unless an interrupted return has done so already.
     const group =
       given.state === "returning"
         ? given
         : await retryDuringOutage(() => recordSkepHomes(this.#migration, given), this.#migration.io);
     await this.#record(group, "returning");
     const downtime = new Downtime("back", earlier);
-    // A short limit makes a migration give up early. It must not cut short the way back from there.
+    // A user's short timeout makes a move fail early, but must not also cut short the return after that failure.
     const timeoutMs = Math.max(this.#parts.timeoutMs, earlier ? stepTimeoutMs : 0);
     const failure = await withActiveNodes(this.#migration, () =>
       this.#follow(group, "back", downtime, timeoutMs),
@@ -170,6 +174,7 @@ export class Driver {
     }
   }
 
+  /** Warns before a service that somebody has redeployed in Docker is scaled to zero again. */
   #warnOfRevived({ name }: GroupRecord, step: Action, direction: Direction): void {
     if (step.kind !== "park") return;
     for (const service of step.services.filter((each) => direction === "back" || isRevived(each)))

@@ -48,6 +48,7 @@ export function isBetweenRuns(service: Service): boolean {
 
 /** The first due time from `fromMs` on that has started a run. Infinity: there is none. */
 export function firstStartedFrom({ schedule }: ScheduledJob, fromMs: number): number {
+  // Only a run that started has a `number`. One that `wasEarly`, because the clock was ahead, leaves its time due.
   const started = schedule.runs.filter(({ number, wasEarly }) => number !== undefined && !wasEarly);
   return Math.min(...started.map(({ dueAt }) => millis(dueAt)).filter((dueMs) => dueMs >= fromMs));
 }

@@ -17,9 +17,15 @@ import {
 
 export interface Copy {
   readonly nodeId: string;
-  /** The volume's name, or that of a set-aside copy. Undefined: the node's set-aside copies, which nobody has listed. */
+  /**
+   * The volume's name, or that of a *set-aside* copy, which Skep has renamed to get it out of the way. Undefined: all
+   * of the node's set-aside copies, whose names are unknown.
+   */
   readonly name: string | undefined;
-  /** Only a superseded copy is known to have no write that the home lacks. */
+  /**
+   * `home`: the current data, which tasks use. `superseded`: it has no write that the home lacks. `diverged`: it has
+   * such writes. `unexamined`: it has yet to be checked for them.
+   */
   readonly state: "home" | "superseded" | "diverged" | "unexamined";
   /** Why it has diverged. A copy that must be examined again keeps its causes. */
   readonly causes: readonly Cause[];
@@ -49,12 +55,16 @@ function namedCopyOf(record: CopyRecord, name: string, warned: readonly Cause[])
   const { nodeId, role, failover, examination, isUnasked } = record;
   if (role === CopyRole.HOME) return { nodeId, name, state: "home", causes: [] };
   const isUnexamined = examination !== undefined || isUnasked;
+  // The record is only about set-aside copies, so the node has none under the volume's name.
   if (role !== CopyRole.STALE && !isUnexamined && !failover) return undefined;
   const causes = role === CopyRole.STALE ? [...causesOfWrites(record), ...warned] : [];
   return copyWith(nodeId, name, failover ? [...causes, "failover"] : causes, isUnexamined);
 }
 
-/** Without a stale copy, the node's own writes can only be in set-aside copies. So can what the home has yet to examine. */
+/**
+ * Stands for a node's set-aside copies whose names are unknown. They must exist if the node has writes of its own but
+ * no stale copy under the volume's name, or if it is the home and still has something to examine.
+ */
 function unlistedCopyOf(record: CopyRecord): Copy | undefined {
   const { nodeId, role, examination } = record;
   const causes = causesOfWrites(record);

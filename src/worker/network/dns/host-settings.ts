@@ -28,6 +28,7 @@ export function hostDnsOf({ engine, resolvConf, resolved }: HostDnsSources): Hos
   const upstreams = firstGiven(engine.nameservers, resolvConf.nameservers, defaultServers).slice(0, serversMax);
   // In the engine's settings, a loopback address means the container's own loopback.
   if (engine.nameservers.some(isLoopback)) return { search, options, upstreams: [], fallback: upstreams };
+  // One place is left for Skep's own name server, which comes first in the container's list.
   const fallback = firstGiven(upstreams.filter(isRoutable), resolved.filter(isRoutable)).slice(0, serversMax - 1);
   return { search, options, upstreams, fallback };
 }

@@ -37,7 +37,10 @@ export const declarations: readonly string[] = [
   `map remote_relays { type ipv4_addr : iface_index; ${learned} }`,
 ];
 
-/** The frame that teaches an address passes the bridge, so the bridge's own entry for it never ages. */
+/**
+ * These rules record the port at which a sender's MAC address was seen. That frame itself passes the bridge, so the
+ * bridge's own entry never ages. Skep's MAC addresses begin with 02:42.
+ */
 const learnLocal = "ether saddr @own add @local { ether saddr : iif } add @heard { ether saddr }";
 const learnRemote =
   "ether saddr != @own ether saddr & ff:ff:00:00:00:00 == 02:42:00:00:00:00 add @remote { ether saddr : iif }";

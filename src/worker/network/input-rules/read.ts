@@ -42,6 +42,7 @@ export async function listRules(modules: ReadModules): Promise<Listings> {
   const list: Batch = { command: ["nft", "-j", "-s", "list", "table", "inet", "firewalld"] };
   // Ignores the failure only if the table does not exist.
   const json = (await call(optional(list))) ?? ((await hasTable(modules, "firewalld")) ? await call(list) : undefined);
+  // The remaining lifetimes of set elements are dropped, so that equal rules give equal listings.
   return json === undefined ? [] : ["firewalld", json.replace(/, "expires": \d+/g, "")];
 }
 

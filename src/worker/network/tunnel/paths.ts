@@ -58,7 +58,8 @@ export class Paths {
   async recall(): Promise<void> {
     const { pairFile, call } = this.#modules;
     const pairs = Object.entries((await pairFile?.load()) ?? {});
-    // The host may have moved, so MTUs are measured again after a boot. If the tunnel's device exists, there was none.
+    // The host may have moved to another network, so saved MTUs are dropped after a reboot. If the tunnel's device
+    // still exists, only the daemon has restarted, and they are kept.
     const isMeasured = pairs.some(([, { mtu }]) => mtu !== undefined);
     const keepsMtus = isMeasured && (await call?.(optional(showDevice)).catch(() => undefined)) !== undefined;
     this.#state = initialState(
@@ -68,7 +69,10 @@ export class Paths {
     this.#step();
   }
 
-  /** Call it when the leader has changed a network's rows. Most changes concern only tasks, and cost nothing here. */
+  /**
+   * Call it when the leader has changed a network's *rows*, which list its nodes and tasks. Most changes concern only
+   * tasks, and cost nothing here.
+   */
   rowsChanged(): void {
     const version = Array.from(
       this.#modules.networks(),
@@ -105,7 +109,7 @@ export class Paths {
     return new Map(links.map(({ peer: { host, facts } }) => [host, facts?.name ?? host]));
   }
 
-  /** The hosts that get plain frames, although the swarm should encrypt them. */
+  /** The hosts whose traffic is unencrypted (*readable*), although the swarm should encrypt it. */
   get readable(): readonly string[] {
     const { own, links } = this.#state;
     const hosts = links.flatMap(({ peer, pair }) => (own && isReadable(pair, own, peer) ? peer.host : []));
@@ -159,7 +163,7 @@ export class Paths {
     const { plan, pausedUntilMs, enforced, links } = this.#state;
     // `enforced`: the swarm's setting forbids unencrypted traffic. `pausedUntilMs`: the kernel has refused the tunnel.
     const isSwitching = enforced !== undefined && links.some(({ pair }) => pair.state === "plain");
-    // Nothing else depends on time.
+    // There is nothing to poll without a tunnel, a pause that will end, or a path that has yet to be encrypted.
     if (!plan.tunnel && pausedUntilMs === undefined && !isSwitching) return false;
     const read = async () => sessionsIn((await call(listPeers)) ?? "");
     const sessions = plan.tunnel && (await read());

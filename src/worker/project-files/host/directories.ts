@@ -155,6 +155,7 @@ export class HostSyncedDirectories implements SyncedDirectories {
   /** False: the path needs a merge. */
   async #syncFirst(request: SyncRequest): Promise<boolean> {
     const { path, source, user, onlyIf } = request;
+    // `onlyIf` limits a sync to a path that has content (`filled`), or to one that is missing or empty (`empty`).
     if (onlyIf === "filled") return false;
     const isNewPath = !(await onThread("describe", path, false)) && !(await this.#records.read(path));
     if (!isNewPath) return false;
@@ -188,6 +189,7 @@ export class HostSyncedDirectories implements SyncedDirectories {
     const owner = startsAnew ? user : nextOwner(previous ?? root, user);
     if (isEmpty) await this.#created.createParents(path);
     if (isShared) await this.#claimEntries(request);
+    // The last sync wrote this very version of the files for the same owner, so there is nothing to merge.
     const isCurrent = isKnown && record.source === source && deepEqual(record.owner, owner);
     const state = carried ?? (isKnown ? "known" : "empty");
     const conflicts = isCurrent ? [] : await this.#update(request, record, state, owner);
@@ -216,7 +218,7 @@ export class HostSyncedDirectories implements SyncedDirectories {
     await tree.flush();
   }
 
-  /** `state` is what the directory has brought along, if it has replaced the one that the record describes. */
+  /** Merges the project's files into the directory. `state` says where the base comes from, as the header explains. */
   async #update(
     request: SyncRequest,
     record: SyncRecord | undefined,
@@ -276,7 +278,10 @@ export class HostSyncedDirectories implements SyncedDirectories {
     return result.conflicts;
   }
 
-  /** This node may never have run the release that the backup holds. Undefined: no manager responded. */
+  /**
+   * Fetches the earlier versions of the project's files, because a restored directory may hold one that this node never
+   * had. Undefined: no manager responded.
+   */
   async #fetchHistory(request: SyncRequest): Promise<History | undefined> {
     let history: History = [];
     try {

@@ -21,7 +21,10 @@ export class FirstSync {
     this.#dataDirectory = dataDirectory;
   }
 
-  /** For a path without a record. False: it has failed, or the path exists by now, and nothing has changed. */
+  /**
+   * Writes the project's files to a path that has never been synced. False: that has failed, or the path exists by now,
+   * and nothing has changed.
+   */
   async run(request: SyncRequest, files: Source): Promise<boolean> {
     const { path } = request;
     await this.removeUnfinished(path);
@@ -44,6 +47,8 @@ export class FirstSync {
     await using tree = new Tree(temporary, owner, () => createdMode);
     const base = await tree.createFrom(files);
     await tree.flush();
+    // The record tells later syncs what was written (`base`). It identifies the directory by its birth time, which the
+    // rename keeps.
     await this.#records.write(path, { birth: await birthOf(temporary), base, pending: [], history: [], owner, source });
     const [isRenamed = false] = await onThread("replaceAll", `${dirname(path)}/`, [
       [basename(path), basename(temporary), undefined],

@@ -13,11 +13,15 @@ import { onThread } from "./thread.ts";
 
 /** Call it before the file is replaced. `synced`: what the last sync wrote. */
 export async function holdInode(path: string, synced: Entry): Promise<void> {
+  // A file that a task has edited will not be replaced, so its inode needs no link.
   if ((await describe(path))?.content !== synced.content) return;
   await link(path, heldPath(path, synced.content)).catch(ignoring("EEXIST", "EPERM", "ENOTSUP"));
 }
 
-/** Puts back the held inode of the wanted version, unless the present file was edited. Resolves with the new base. */
+/**
+ * Puts back the held inode of the wanted version, unless the present file was edited. Resolves with the entry that the
+ * next sync must compare the file with: `wanted` if the inode was put back, and otherwise `synced`.
+ */
 export async function restoreInode(path: string, synced: Entry, wanted: Entry): Promise<Entry> {
   const held = await describe(heldPath(path, wanted.content));
   if (!held || !isFileContent(held.content) || (await describe(path))?.content !== synced.content) return synced;
@@ -31,6 +35,7 @@ export async function releaseInodes(path: string): Promise<readonly string[]> {
   const prefix = prefixOf(path);
   for (const name of (await readdir(dirname(path))).filter((each) => each.startsWith(prefix))) {
     const held = join(dirname(path), name);
+    // A link's name ends in the hash of its original content, so an edited file no longer matches its name.
     if (heldPath(path, (await describe(held))?.content ?? "") === held) await unlink(held);
     else edited.push(held);
   }

@@ -23,6 +23,7 @@ export async function sync({ tree, source, ...job }: Sync): Promise<{ base: Entr
   const changed = [...wanted].filter(
     ([name, { content, mode }]) => base.get(name)?.content !== content || base.get(name)?.mode !== mode,
   );
+  // The entries that the project has dropped, or has turned from a file into a directory or the reverse.
   const obsolete = [...base].filter(([name, { content }]) => {
     const next = wanted.get(name)?.content;
     return next === undefined || (next === directoryContent) !== (content === directoryContent);
@@ -66,6 +67,7 @@ export async function sync({ tree, source, ...job }: Sync): Promise<{ base: Entr
     for (const { name } of staged.filter((_, at) => !isCommitted[at])) await tree.unstage(name);
   }
   await tree.flush();
+  // A conflict of a directory stands for those of its entries.
   return { base, conflicts: [...conflicts].filter((name) => !conflicts.has(dirname(name))).sort() };
 }
 
@@ -76,7 +78,8 @@ export async function recover(tree: Tree, base: Entries, pending: Entries): Prom
     await tree.unstage(name);
     const found = await tree.find(name);
     if (found?.content === content) recovered.set(name, { content, mode: found.mode, stamp: found.stamp });
-    // Otherwise a rollback would take the removal for a task's, and leave the file out.
+    // A missing entry leaves the base, because the interrupted sync may have removed it, unless only its mode was to
+    // change. Otherwise a rollback would take the removal for a task's, and leave the file out.
     const isOnlyMode = base.get(name)?.content === content && base.get(name)?.mode !== mode;
     if (found === undefined && !isOnlyMode) recovered.delete(name);
   });

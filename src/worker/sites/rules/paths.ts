@@ -86,8 +86,11 @@ const refuseClosed = refuse(404, "No service has this path.");
 
 /** Sets `txn.evaded` to a protected path that this reading is below, although the request has not spelled it. */
 function readingRules(reading: string, at: number): readonly string[] {
+  // All readings are the same unless the path is ambiguous, so the first one is usually enough.
   const isDue = at === 0 ? isChecked : has("is_ambiguous");
   const isOther = (expression: string): string => `!{ ${expression} eq 0 }`;
+  // The reading is below a protected path that is neither the one that the request spelled, nor one of the service that
+  // gets the request.
   const evades = [
     `!{ var(txn.guard) -m str ${openMark} }`,
     isOther("var(txn.guard),strcmp(txn.spelled)"),

@@ -1,4 +1,5 @@
-// Measures a standby's newest snapshot now and then, beside the cycles. retention.ts decides what follows from that.
+// Measures the newest snapshot of a *standby*, a replicated copy of another node's storage pool, now and then, to
+// notice a sudden loss of data. retention.ts decides what follows from that.
 
 import { type Environment, messageOf } from "../../../base/index.ts";
 import { afterMeasurement, anchorOf, type Contents, type KeptSnapshot, retained } from "./retention.ts";
@@ -21,6 +22,7 @@ export class LossWatch {
   /** The index without the snapshots that a standby no longer needs. */
   pruned(pool: PoolSnapshots, index: SnapshotIndex): SnapshotIndex {
     const { snapshots } = index;
+    // The *anchor* is the last snapshot that was measured and found sound. It stays, as does the one being measured.
     const needed = [anchorOf(snapshots)?.uuid, this.#looks.get(pool)?.uuid];
     return { ...index, snapshots: retained(snapshots, needed, snapshots.at(-1)?.timeMs ?? 0) };
   }
@@ -30,6 +32,7 @@ export class LossWatch {
     const { clock, log } = this.#modules;
     const newest = pool.index?.snapshots.at(-1);
     const startMs = clock.monotonic();
+    // A snapshot with `contents` has been measured already.
     if (!newest || newest.contents || startMs < (this.#looks.get(pool)?.dueMs ?? startMs)) return;
     this.#looks.set(pool, { dueMs: Number.POSITIVE_INFINITY, uuid: newest.uuid });
     const life = new AbortController();
@@ -50,6 +53,7 @@ export class LossWatch {
       contents[id] = await pool.measure(snapshot, id, anchor?.contents?.[id]?.lastWriteMs ?? 0, signal);
     await pool.exclusively(async () => {
       const { index } = pool;
+      // The result is dropped if the pool has stopped being a standby meanwhile, or the snapshot is gone.
       if (!index?.isReceiving || !index.snapshots.some(({ uuid }) => uuid === snapshot.uuid)) return;
       const { snapshots, lost } = afterMeasurement(index.snapshots, snapshot, contents);
       await pool.store(this.pruned(pool, { ...index, snapshots }));

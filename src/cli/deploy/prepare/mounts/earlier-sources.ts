@@ -13,7 +13,8 @@ export async function withEarlierSources<S extends Stack>(
   client: Client,
 ): Promise<S> {
   const moves = paths.flatMap((next) => {
-    // A checkout that lacks an untracked key must not take it from the tasks.
+    // The earlier path is the one at which a service gets project files (`present`), or else a checkout on the nodes
+    // that it mounts. The latter counts only for a read-only path that this checkout lacks, such as an untracked key.
     const bound = !next.isWritten && localContentOf(next.path) === "nothing" ? next.boundCheckout : undefined;
     const source = next.present?.Files ? next.present.Source : bound;
     return source && source !== next.source ? { next, earlier: { ...next, source } } : [];
@@ -25,6 +26,7 @@ export async function withEarlierSources<S extends Stack>(
   const exists = (path: ProjectPath) => found(path).some(({ Having }) => Having > 0);
   const mayExist = (path: ProjectPath) =>
     path.present ?? found(path).some(({ Having, Unknown }) => Having + Unknown > 0);
+  // The earlier path stays if no node has the new one, and some node has or may have the earlier one.
   const kept = moves
     .flatMap(({ next, earlier }) => (!exists(next) && mayExist(earlier) ? earlier : []))
     .sort((a, b) => b.path.length - a.path.length);

@@ -66,6 +66,7 @@ export function otherOwner(reach: Reach, given: NamePattern): string | undefined
   const stronger = reach.strongerOwner(uses, surelyUses);
   // A deployer that is not limited to certain stacks may use any other volume, except an anonymous one.
   if (!reach.isLimited) return anonymousName.test(name.fixed) ? "of another container" : stronger;
+  // A limited deployer may use only names that one of its stacks claims, such as `shop_db` for `shop`.
   if (ownStackOf(reach, name) === undefined) return ownerText(undefined);
   // Both `shop` and `shop_x` may claim the name `shop_x_db`. Then the stack that uses the volume keeps it.
   if (reach.usersOf(surelyUses).some((spec) => managesStack(reach.rights, stackOf(spec)))) return stronger;
@@ -105,6 +106,7 @@ export function copyNeeds(
   if (stack !== undefined && !managesStack(rights, stack)) return needFor(exactly(name), ownerText(stack));
   if (!isPlainVolume(driver, options) && !isGranted(rights.grants, "volume-options"))
     return needFor(exactly(name), `with a driver or driver options on ${node}`);
+  // A volume that the service has not mounted before must not belong to a standalone container.
   const standalone = isNew ? containers.find((each) => !taskContainerName.test(each.name)) : undefined;
   return needFor(exactly(name), standalone && `of the container ${standalone.name} on ${node}`);
 }

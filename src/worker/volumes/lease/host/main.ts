@@ -1,5 +1,6 @@
-// The guard's process, built as dist/lease.cjs. It runs in the balancer's network namespace if there is one, where it
-// reaches the guards of other nodes. It ends when it has had nothing to do for a while.
+// The process of the *guard*, which freezes the containers of an expired failover lease, built as dist/lease.cjs. It
+// runs in the load balancer's network namespace if there is one, where it reaches the guards of other nodes. It ends
+// when it has had nothing to do for a while.
 
 import { randomUUID } from "node:crypto";
 import { createSocket } from "node:dgram";
@@ -33,7 +34,8 @@ async function main(release: string | undefined, isInBalancer: boolean): Promise
     const reply: Reply = request.release === release ? guard.ask(request) : null;
     if (request.order) busyMs = performance.now();
     if (reply) return void socket.end(JSON.stringify(reply));
-    // The successor needs the port and the socket as soon as the daemon has this reply.
+    // The daemon runs another version of Skep, so this process exits. Its successor needs the port and the socket as
+    // soon as the daemon has this reply.
     control.close();
     udp.close(() => socket.end("null", () => process.exit()));
   }
@@ -54,7 +56,7 @@ async function main(release: string | undefined, isInBalancer: boolean): Promise
   }, guardTickMs);
 }
 
-/** If /run is full, the next guard has earlier times, and so freezes sooner. */
+/** Saves the leases for the next guard. If /run is full, that one reads older expiry times, and only freezes sooner. */
 function save(holds: readonly GuardedHold[]): void {
   try {
     writeFileSync(`${holdsPath}.new`, JSON.stringify(holds));

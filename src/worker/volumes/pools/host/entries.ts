@@ -6,7 +6,10 @@ import type { Step } from "../../transfer/files.ts";
 import { inside } from "../../transfer/host/jail.ts";
 import { type Command, exitError, runOnPipe } from "../../transfer/host/programs.ts";
 
-/** `parseListing` in manager/backups/recovery/points.ts reads this. */
+/**
+ * Type, size, mode, user, group, modification time and path, and then a link's target. `parseListing` in
+ * manager/backups/recovery/pool-points.ts reads this.
+ */
 const recordFormat = "%y %s %m %U %G %Ts %P\\0%l\\0";
 
 /** A listing of a missing path is empty. A directory is sent as a tar archive of its content, below its name. */
@@ -20,6 +23,7 @@ export async function sendEntry(volume: string, { order: { entry, listingDepth }
   ].join("/");
   if (path.split("/").includes(".."))
     throw new SwarmError("InvalidArgument", "the request specifies no path in the volume");
+  // In both scripts, $1 is the path, $2 its directory, and $3 its name.
   const list = `[ ! -e "$1" ] && [ ! -L "$1" ] || exec find "$1" ${listingDepth === "all" ? "" : "-maxdepth 1"} -printf '${recordFormat}'`;
   const read = `if [ -f "$1" ]; then exec cat "$1"; fi
     cd "$2"

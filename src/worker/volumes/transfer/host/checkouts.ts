@@ -16,6 +16,10 @@ const literalNames = ["--anchored", "--no-wildcards", "--no-unquote"];
 
 export const hostCheckouts: CheckoutFiles = { survey, pack, roots, unpack };
 
+/**
+ * Tells whether a path has files to back up, and which entries its archive must skip: the directories in `apart`, which
+ * have backups of their own, Skep's own copies, and mount points of other file systems (`foreign`).
+ */
 async function survey(path: string, apart: readonly string[], signal: AbortSignal): Promise<PathSurvey> {
   if (process.geteuid?.() !== 0) throw new SwarmError("FailedPrecondition", "its daemon must run as root to read it");
   await requirePrograms();
@@ -93,6 +97,7 @@ async function* pack(path: string, { realPath, skipped, foreign }: PathSurvey, s
   }
 }
 
+/** Lists the outermost paths that the archives hold. */
 async function roots(archives: Bytes, signal: AbortSignal): Promise<readonly string[]> {
   const found: string[] = [];
   const read = async (listing: Bytes): Promise<void> => {
@@ -121,6 +126,10 @@ function unescapeName(line: string): string {
   return Buffer.from(line.replace(/\\([23][0-7]{2}|\\)/g, byteOf), "latin1").toString();
 }
 
+/**
+ * Adds the archives' files below `path`, and replaces none. It adds nothing to the directories in `spared`, and returns
+ * those of them for which the archives have files. Undefined: the archives lack the path.
+ */
 async function unpack(path: string, spared: readonly string[], archives: Bytes, step: Step) {
   const { order, signal } = step;
   const target = (await realpath(path).catch(absent)) ?? path;

@@ -10,7 +10,10 @@ import { stagingTreePath } from "../files.ts";
 import { absent, readNote, writeNote } from "./notes.ts";
 import { run } from "./programs.ts";
 
-/** Written after a pass was flushed. */
+/**
+ * Marks a complete staging copy. A move, backup or restore fills the copy in one or more *passes*, and this note is
+ * written once a pass has been flushed to the disk.
+ */
 export interface Committed {
   readonly pass: string;
   /** The pass before. A stored note may lack it. */
@@ -18,7 +21,10 @@ export interface Committed {
   readonly size?: TreeSize | undefined;
 }
 
-/** `whole`: a sparse copy does not count. */
+/**
+ * A *sparse* copy is made for an incremental backup: it has placeholders for the files that are unchanged since the
+ * last snapshot. `any` accepts such a copy, and `whole` does not.
+ */
 type Kind = "whole" | "any";
 
 /** A sparse copy has a note of another name, so that its placeholders are never taken for files. */
@@ -73,6 +79,7 @@ export async function empty(staging: EngineVolume, signal: AbortSignal): Promise
 }
 
 export async function emptyDirectory(copy: string, signal: AbortSignal): Promise<void> {
+  // A directory that is empty (true) or missing (undefined) needs no work.
   if ((await isEmpty(copy).catch(absent)) !== false) return;
   await run(["find", ".", "-mindepth", "1", "-delete"], { directories: { copy }, signal });
 }

@@ -36,6 +36,7 @@ export async function pack(
 ): Promise<void> {
   const comment = archiveCommentStart + Buffer.from(JSON.stringify({ volume: order.volume, ...facts })).toString("hex");
   const format = ["--format=posix", "--sparse", `--pax-option=delete=atime,delete=ctime,comment=${comment}`];
+  // A file may change while it is read only in a live volume whose writers are neither stopped nor paused.
   const mayChange = !order.isFinal && !order.isSnapshot && order.quiesce === Quiesce.NONE;
   const isWhole = ({ code }: Exit): boolean => code === 0 || (code === changedCode && mayChange);
   async function* withChecksum(archive: Bytes, exit: Promise<Exit>): Bytes {
@@ -68,7 +69,8 @@ export async function unpack(copy: string, { signal, pipe }: Step): Promise<Step
       check.add(bytes);
       yield bytes;
     }
-    // tar accepts an archive that stops after a file. It reads this block only then, and fails.
+    // tar would accept an archive that is cut off between two files. This invalid block makes it fail in that case.
+    // After a proper end marker, tar never reads the block.
     yield Buffer.alloc(blockBytes, "x");
   }
   const keeps = [...preserveFlags, "--same-owner", "--same-permissions", "--delay-directory-restore"];
