@@ -7,7 +7,7 @@ export function duration(usage: string, options: FlagOptions = {}): Flag<number>
   return flag({ label: "duration", parse: parseDuration }, usage, options);
 }
 
-/** A duration of zero, or of at least a millisecond, for health checks. */
+/** Nanoseconds. It refuses a negative duration, but takes zero. */
 export const positiveDuration = (usage: string, options: FlagOptions = {}): Flag<number> =>
   flag({ label: "duration", parse: parsePositiveDuration }, usage, options);
 

@@ -56,7 +56,10 @@ function keepsRunning({ order, parallelism }: EffectiveUpdate, { replaced, remov
   return running - (parallelism === 0 ? exchanged : Math.min(parallelism, exchanged));
 }
 
-/** An update without an earlier spec pauses instead of rolling back. So does a rollback that fails or opens a site. */
+/**
+ * What a failure would do. The update pauses instead of rolling back if there is no spec to return to, if it is itself
+ * a rollback, or if a rollback would take a sidecar out of its owner's network.
+ */
 function actionOf(
   view: View,
   { failureAction }: EffectiveUpdate,
