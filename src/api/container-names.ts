@@ -77,6 +77,7 @@ export async function findNamedContainer(
     const found = describe(taskWithId(view, name));
     return found?.task && { ...found, serviceId: found.task.serviceId, isById: true };
   }
+  // `claimants` are the services that would give a replica this name. `claims` has a container for each entitled one.
   const claimants = view ? servicesNamed(view, name) : [];
   const local = view ? [] : (await listTasks(modules)).filter(({ Labels }) => composeNameOf(Labels) === name);
   const claims = view
@@ -112,6 +113,7 @@ function taskWithId(view: View, prefix: string): Task | undefined {
     task?.status?.container?.containerId.startsWith(prefix) || task?.identity?.hostname === prefix;
   for (const service of composeServices(view)) {
     const tasks = [...view.table("task").by("service", service.id)].filter(matches);
+    // A container that does not run counts only if no later one has replaced it.
     const best =
       tasks.find(isUp) ?? (tasks[0] && bestTask(view, service, containerNameOf(service.labels, tasks[0].slot) ?? ""));
     if (matches(best)) return best;
@@ -153,6 +155,7 @@ function entitled(view: View, claimants: readonly ComposeService[], name: string
 function namesReplica(view: View, { id, labels, replicas }: ComposeService, name: string): boolean {
   const tasks = [...view.table("task").by("service", id)];
   const hasName = ({ slot }: Task): boolean => containerNameOf(labels, slot) === name;
+  // Without a task that should run, as in a stopped service, the ended tasks and the number of replicas decide.
   if (tasks.some(isWanted)) return tasks.filter(isWanted).some(hasName);
   return (
     tasks.some(hasName) || slotsIn(name).some((slot) => slot <= replicas && containerNameOf(labels, slot) === name)
@@ -191,7 +194,7 @@ export async function engineNameFilter(values: readonly string[], modules: Modul
   return [...values, ...names];
 }
 
-/** Replaces a task's ID or name with the one that its container has in its labels. */
+/** Translates a filter by task ID or name. A container that a later task has reused keeps its first task's labels. */
 export async function engineLabelFilter(values: readonly string[], modules: Modules): Promise<readonly string[]> {
   if (!values.some((value) => /^com\.docker\.swarm\.task\.(id|name)=/.test(value))) return values;
   const stale = (await listTasks(modules)).flatMap(({ Names, Labels }) => staleLabelsOf(Names?.[0], Labels));
@@ -238,6 +241,7 @@ export function withComposeNames(text: string, replaced: ReadonlySet<string> = n
       .flatMap(({ Names, Name = Names?.[0], Config, Labels = Config?.Labels }) => staleLabelsOf(Name, Labels))
       .map(({ key, stored, current }) => [`"${key}":"${stored}"`, `"${key}":"${current}"`]),
   );
+  // The Compose name by the engine's name. A container that was replaced, or that a user has renamed, gets none.
   const names = new Map(
     containers.map(({ Id = "", Names, Name = Names?.[0] ?? "", Config, Labels = Config?.Labels }) => [
       Name.slice(1),

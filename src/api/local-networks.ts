@@ -17,6 +17,7 @@ const lookupsMax = 16;
 const engineTimeoutMs = 1_000;
 
 const predefinedNetworks: ReadonlySet<unknown> = new Set(["bridge", "host", "none"]);
+// These search a request's raw JSON. `"Target": "3f2a9c1b7d40"` names a network by ID, and `"Target": "web"` by name.
 const target = /"Target"\s*:\s*"([0-9a-f]{12,64})"/gi;
 const anyTarget = /"Target"/i;
 const namedTarget = /"Target"\s*:\s*"(?![0-9a-f]{12,64}")(\w[\w.-]*)"/gi;

@@ -23,8 +23,9 @@ export interface Assignment extends Placement {
 }
 
 /**
- * PENDING → ASSIGNED, together with the homes of the task's data. If the task, its node, a home or a task that a rule names changed meanwhile,
- * nothing is written and the result is false. `warnings` gets the data that the task starts without.
+ * PENDING → ASSIGNED, together with the *homes* of the task's data, the nodes that store it. If the task, its node, a
+ * home or a task that a placement rule names has changed meanwhile, nothing is written and the result is false.
+ * `warnings` gets the data that the task starts without.
  */
 export function assign(
   tx: Transaction,
@@ -86,6 +87,7 @@ export function explainWait(
 ): boolean {
   const task = tx.table("task").get(taskId);
   if (task === undefined || !isSchedulable(task)) return true;
+  // The task that this one replaces has not stopped yet.
   const isEarly = predecessorWait(task, predecessorOf(tx, task)) !== undefined;
   const reason = isEarly ? replacingReason : found;
   const waits = task.wait?.stage === WaitStage.SCHEDULER;

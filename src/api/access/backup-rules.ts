@@ -21,7 +21,8 @@ export function restoresBackups(volumesOf: (call: LeaderCall) => readonly string
       for (const volume of volumesOf(call)) requireBackups(deployer, volume);
       for (const volume of writtenBy(call)) deployer.requireVolume(volume);
     },
-    // A node may have a volume of that name which leads to the host, or has another stack's label.
+    // The restored volumes are checked as if a service mounted them. A node may have a volume of that name which binds
+    // a path of the host, or has another stack's label.
     specs(call) {
       const named = writtenBy(call).filter((name) => !isBindDirectory(name));
       const mounts = named.map((source) => ({ type: MountType.VOLUME, source }));

@@ -9,7 +9,8 @@ import type { Caller } from "../caller.ts";
 export type TaskCaller = Caller & { readonly kind: "task" };
 
 export function taskRights({ taskId, via }: TaskCaller, view: View | undefined): Rights {
-  // A worker has no store. It answers only reads of its own engine, and relays all other requests.
+  // A worker has no store (`view`). It answers only reads of its own engine, and relays all other requests. `via` names
+  // the manager that has forwarded a request, and such a request is never accepted without a store.
   if (view === undefined && via === undefined) return viewerRights;
   const task = view?.table("task").get(taskId);
   const service = task && view?.table("service").get(task.serviceId);
@@ -24,5 +25,6 @@ export function taskRights({ taskId, via }: TaskCaller, view: View | undefined):
       "Unauthenticated",
       "this task has no role for API access: its service needs the label skep.socket",
     );
+  // The rights come from the task's own spec, but shrink if the service's current spec gives less.
   return socketRights(socket, specOf(view, service));
 }

@@ -12,8 +12,8 @@ const stageNames: Readonly<Record<number, string>> = {
 };
 
 /**
- * Undefined for a task that runs, has ended, or should not run. `predecessor`: the task it replaces; `full`: as in
- * waitReasonOf.
+ * Undefined for a task that runs, has ended, or should not run. `predecessor`: the task that it replaces. `full`: a
+ * network that has no free address for the task's node.
  */
 export function encodeTaskWait(
   task: Task,

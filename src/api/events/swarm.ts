@@ -74,6 +74,7 @@ function payloadEvent(
   now: WallTime,
 ): SwarmEvent | undefined {
   const known = row ?? previous;
+  // A removed version keeps its row for a while. Its `remove` event was sent when `removedAt` was set.
   if (known === undefined || previous?.removedAt) return undefined;
   const event = { type, id: known.id, attributes: { name: payloadName(known) } };
   if (row === undefined || row.removedAt) return { ...event, action: "remove", time: now };
@@ -89,6 +90,7 @@ function volumeEvent(
 ): SwarmEvent | undefined {
   const id = (row ?? previous)?.id ?? "";
   if (row === undefined) return { type: "volume", action: "remove", id, attributes: { name: id }, time: now };
+  // The volume's *home* is the node with its data. `stale` counts the other nodes that have an old copy.
   const factsOf = (volume: Volume) => {
     const record = encodeVolumeRecord(volume, [], view);
     return {
@@ -145,7 +147,7 @@ function serviceDifferences(view: View, before: Service | undefined, after: Serv
   };
 }
 
-/** `cron.action=started`, and the text as `message`. */
+/** Attributes for the notes that a feature has just added to the service, such as `cron.action=started`. */
 function noteAttributes(before: Service, after: Service): Record<string, string> {
   const notes = addedNotes(before, after);
   if (notes.length === 0) return {};

@@ -16,14 +16,19 @@ import { type ProjectPlan, serviceOperations } from "./decide/operations.ts";
 
 const namedMax = 5;
 
-/** `built`: the services whose image a dry run has not built. */
+/**
+ * Describes the services that the deploy sends and that may migrate data, so that the leader can choose the volumes.
+ * `built`: the services that a real deploy would build. A dry run has not, so they count as having a new image.
+ */
 function sentServicesOf(plan: ProjectPlan, built: ReadonlySet<string>): RestorePointRequest {
   const Sent = serviceOperations(plan).flatMap((operation) => {
     const { name, action, goal, spec, present, request, movedTags = [] } = operation;
     const { Changes } = operation.plan;
     const isNew = action === "create" || action === "replace" || built.has(name);
     const NewImage = isNew || movedTags.length > 0 || Changes.some(({ Field }) => Field.endsWith(".Image"));
+    // A migration may run with a new image, in a job, or when a service without a running task starts.
     const mayMigrate = NewImage || isJob(spec) || present?.ServiceStatus?.RunningTasks === 0;
+    // A one-off run gets no restore point, and neither does a service that the deploy leaves as it is.
     if (!mayMigrate || goal === "one-off" || (action === "keep" && !isNew)) return [];
     const { Image, Command, Args, Env, Mounts, Labels } = spec.TaskTemplate.ContainerSpec ?? {};
     const TaskTemplate = {

@@ -33,7 +33,7 @@ export async function* writeExport(
   const route = stackPath(name, withSecrets ? "export-secrets" : "export");
   const { body } = await client.stream(route, { signal, isEndless: true }, "POST");
   const pieces = followArchive(body, { io, quiet });
-  /** The next archive or blob of the stream. */
+  /** The next archive or blob of the stream. An empty chunk ends it. */
   async function* member(): Bytes {
     for (;;) {
       const { done, value } = await pieces.next();
@@ -47,6 +47,7 @@ export async function* writeExport(
   const docker = new ReversedFile(stack, layout, "docker");
   const time = new Date(io.now());
   let outcome: ArchiveOutcome | undefined;
+  // The stream's members come in this order: the data of volumes, the nodes' files, and the blobs of images.
   async function* entries(): AsyncGenerator<Entry> {
     yield* textEntries(stack, layout, docker, time);
     for (const { Parts } of layout.manifest.Data) yield* partsOf(Parts, member());
@@ -117,6 +118,7 @@ async function* sentFiles({ image, path, user }: Layout["sent"][number], stack: 
         header: { ...headerOf(name, mode), type, ...(type === "symlink" && { linkname: String(bytesOf(content)) }) },
       };
   }
+  // The content of these files is still on the managers. It arrives as one stream, which `restOf` cuts into files.
   const chunks = storedChunks(stored, contents, context);
   async function* restOf(first: FileChunk<IndexedFile>): Bytes {
     for (let chunk: typeof first | void = first; chunk; chunk = chunk.isLast ? undefined : (await chunks.next()).value)

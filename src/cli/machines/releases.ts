@@ -18,7 +18,7 @@ export class Releases {
   #offers: Promise<readonly Offer[]> | undefined;
   readonly #loaded = new Map<Offer, Promise<Package>>();
 
-  /** `path` is the flag --release. Without it, the release on `model` counts, and then the release of this CLI. */
+  /** `path` is the flag --release. Without it, the Skep installed on the host `model` is copied, or else this CLI's. */
   constructor(path: string | undefined, io: Io, model?: Machine) {
     this.#path = path;
     this.#io = io;
@@ -92,6 +92,7 @@ async function filesAt(path: string, io: Io): Promise<readonly Offer[]> {
     throw new CliError(`--release needs the release's checksums: ${fileErrorText(sumsFile, error)}`);
   });
   const offers: Offer[] = [];
+  // A line looks like `CHECKSUM  skep-1.2.0-linux-amd64.tar.gz` or `CHECKSUM  skep_1.2.0_amd64.deb`.
   for (const [, sum = "", name = ""] of sums.matchAll(/^([\da-f]{64}) [ *](?:\.\/)?([\w.~+-]+)[ \t\r]*$/gim)) {
     const [, tarball, deb] = /^skep(?:-.+-linux-(\w+)\.tar\.gz|_.+_(\w+)\.deb)$/.exec(name) ?? [];
     const file = join(directory, name);

@@ -52,6 +52,7 @@ export function readEntries(
       if (child !== ".git") visit(name ? `${name}/${child}` : child, `${path}/${child}`, lstatSync(`${path}/${child}`));
   };
   if (stats) visit("", root, stats);
+  // Files that fit into one archive are read into memory now. Those of a larger path are read when they are needed.
   for (const [name, { type, mode }] of fitsArchive(found) ? found : [])
     if (type === "file") found.set(name, { type, mode, content: readFileSync(name ? `${root}/${name}` : root) });
   return { entries: found, skipped };

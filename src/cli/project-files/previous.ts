@@ -25,7 +25,7 @@ export interface SentImage {
 
 export interface Downloaded extends Contents {
   readonly image: SentImage;
-  /** Present for an indexed image, whose packs stay on the managers. */
+  /** Present for an *indexed* image: only its list of files is downloaded. Their content stays in layers (*packs*). */
   readonly base?: Base;
 }
 
@@ -41,7 +41,8 @@ export async function downloadContents(image: SentImage, context: CommandContext
     for (let at = 0; at < bytes.length; at += chunkSize) yield bytes.subarray(at, at + chunkSize);
   }
   const read = async (): Promise<Contents> => {
-    // The leader refuses the second request for an indexed image. For any other, it saves a round trip.
+    // Only the config tells the format. A plain image has a single layer, so asking for that at once saves a round
+    // trip. For an indexed image the leader refuses that request, and the error is ignored.
     const config = download("config");
     const archive = download("layer");
     archive.catch(() => undefined);

@@ -38,6 +38,7 @@ export function siteBlocks(board: Board, width: number): readonly Block[] {
 export function siteSummary(board: Board, serviceId: string | undefined, { rows, columns }: Size): readonly Line[] {
   const all = routesOf(board, serviceId);
   if (all.length === 0 || rows < 1) return [];
+  // The worst route has the lowest rank. Among equals, a redirect comes after the route that serves requests.
   const rank = (route: SiteRoute): number =>
     worstFirst.indexOf(siteState(route) === "maintenance" ? "busy" : siteHealth(route)) + (route.RedirectTo ? 0.5 : 0);
   const chosen = new Set(all.toSorted((a, b) => rank(a) - rank(b)).slice(0, rows));

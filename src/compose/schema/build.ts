@@ -28,6 +28,7 @@ const sshKeys: Shape = {
   outline: pairs.outline,
   expand: (tree, reading) =>
     mapChildren(anything.expand(tree, reading), (key) => {
+      // In a list, `id` is the `ID=` before the path. In a mapping, the whole value is the path.
       const [, id = "", file] = (tree.kind === "mapping" ? /^()(.+)/ : /^(.*?=)(.+)/).exec(scalarText(key) ?? "") ?? [];
       return key.kind === "scalar" && file
         ? { ...key, absolute: id + (scalarText(path.expand(scalar(key.place, file), reading)) ?? file) }

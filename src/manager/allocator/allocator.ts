@@ -84,7 +84,7 @@ export class Allocator extends LeaderLoop {
   /** Ended addresses with the monotonic time at which they are free, in that order. */
   readonly #quarantine = new Map<string, number>();
   /**
-   * Freed internal ports (the proxies reach a service through these), with the monotonic time when they may be reused.
+   * Freed internal ports (the proxies reach a service through these). Each *rests* until this monotonic time.
    */
   readonly #resting = new Map<number, number>();
 
@@ -234,8 +234,10 @@ export class Allocator extends LeaderLoop {
       for (const each of this.modules.store.table("address").by("network", id)) this.#enqueueOwner(each);
     if (row === undefined) this.#pools.forget(id);
     if (row?.allocation && !previous?.allocation) this.#wake(id);
+    // A new network may be the one that rows wait for.
     if (previous === undefined) this.#wake("");
     if (row?.removedAt || (row?.spec && !row.allocation)) this.#queue.add("network", id);
+    // A deleted network frees its subnet for those that have none.
     else if (row === undefined) this.#enqueueUnallocated();
   }
 
@@ -293,6 +295,7 @@ export class Allocator extends LeaderLoop {
     if (row === undefined) this.#pools.markReleased(address);
     else if (previous === undefined) this.#pools.markTaken(row);
     if (row?.owner?.value !== previous?.owner?.value) this.#slotAddresses.forget(id);
+    // The address has passed from a service to another owner, so that service may need a new one.
     if (row && previous?.owner?.$case === "serviceId" && row.owner?.value !== previous.owner.value)
       this.#enqueueOwner(previous);
     if (row?.endedAt === undefined) this.#quarantine.delete(id);

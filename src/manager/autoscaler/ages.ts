@@ -21,6 +21,8 @@ export function startsOf(
     const known = before?.tasks.get(task.id);
     const pid = task.status?.container?.pid;
     if (known !== undefined && known.pid === pid) return known;
+    // The age comes from the status's wall time. But this process was not there at the last reading, so it cannot be
+    // older than that reading.
     return { pid, startedMs: now.monotonicMs - Math.min(ageMaxMs, Math.max(0, now.wallMs - statusAtMs(task))) };
   };
   return { seenMs: now.monotonicMs, tasks: new Map(running.map((task) => [task.id, startOf(task)])) };

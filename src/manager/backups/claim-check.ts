@@ -60,6 +60,7 @@ export class ClaimCheck {
     work: (target: Target, signal: AbortSignal) => Promise<void>,
   ): Promise<void> {
     const settings = this.#modules.store.cluster?.backups;
+    // A restore suspends the backups. If they are off or running, there is no target to take from the original.
     if (!settings?.isSuspended) return;
     // The credentials in the backup may have expired.
     const env = source.url === settings.target ? { ...source.env } : settings.env;
@@ -99,10 +100,12 @@ export async function suspend(
   target: Target,
   { writer, log, claimCheck }: BackupModules,
 ): Promise<void> {
-  // A swarm that was running while another took its target was never lost, so its data is not stale.
+  // A swarm that was running while another took its target was never lost, so its data is not stale. The exception is
+  // a restore that has explicitly marked it as replaced (`isMarked`).
   const replacedBy = claimCheck?.isDone && !displaced.isMarked ? undefined : displaced.replacedBy;
   await writer.update((tx) => {
     const { cluster } = tx;
+    // The backups were turned off or set up anew in the meantime.
     if (cluster?.backups?.claim !== target.settings.claim) return;
     tx.put("cluster", { ...cluster, backups: { ...cluster.backups, isSuspended: true, replacedBy } });
   });

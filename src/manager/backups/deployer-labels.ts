@@ -13,6 +13,8 @@ export function isStoppedByDeployer(view: View, { record, labels, service }: Bac
   const before = record.labels[backupSchedule.name];
   const after = labels[backupSchedule.name];
   if (after === before) return record.isStoppedByDeployer;
+  // The schedule label has changed. That is reported if the volume had backups, the new schedule is off or has gaps of
+  // more than a week, and a deployer made the change.
   const hadBackups = record.isStoppedByDeployer || (record.last !== undefined && before !== "off");
   return (
     (hadBackups && after !== undefined && isRare(after, nowMs) && isLastChangedByDeployer(view, service)) || undefined
@@ -27,7 +29,7 @@ function isRare(label: string, nowMs: number): boolean {
   return starts.some((startMs) => firstDueMs(startMs, pattern) > startMs + weekMs);
 }
 
-/** The socket of a task that changes a service has the role deployer. */
+/** An author such as `task NAME` is a task that used its API socket, which can make changes only as a deployer. */
 function isLastChangedByDeployer(view: View, service: Service | undefined): boolean {
   const author = (service && revisionOf(view, service.id, service.revision).author) ?? "";
   const credential = [...view.table("credential").all()].find(({ name }) => name === author);

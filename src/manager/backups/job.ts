@@ -34,7 +34,8 @@ export async function runJob(work: Work, modules: JobModules): Promise<void> {
 
 /** Checks a repository if the target answers. */
 async function checkIfReachable(id: string, modules: JobModules): Promise<void> {
-  // A target that does not answer is no sign of damage. A run of the state reports it, and the check waits for that run.
+  // A target that does not answer is no sign of damage, so the check is put off. A backup of the swarm's state is
+  // requested instead, which reports the outage.
   const { writer, target, signal } = modules;
   try {
     await target.requireClaim(signal);
@@ -50,6 +51,8 @@ async function save(work: Work, modules: JobModules): Promise<readonly BackupPla
   const { store, writer, clock, log, locks, signal, leadership, pacing, runs } = modules;
   // `point` is set if the run takes a deploy's restore point. With `at`, only its upload is left.
   const startMs = work.point?.at ? millis(work.point.at) : clock.now();
+  // A *plan* is one thing to back up, such as a volume. These plans have no outcome yet. Each has its surroundings at
+  // the start, so that a failure can be traced to a change during the run.
   const open = new Map(work.plans.map((plan) => [plan, surroundingsOf(store, plan)]));
   const saved: BackupPlan[] = [];
   const report: Report = async (plan, outcome) => {
@@ -76,6 +79,7 @@ async function save(work: Work, modules: JobModules): Promise<readonly BackupPla
     for (const plan of work.plans) await saveState(plan, modules).then((last) => report(plan, { last }), failAll);
     return saved;
   }
+  // A *checkout* is a project's directory on a node. Any other plan is for a volume.
   const [first] = work.plans;
   if (first?.checkout) {
     await saveCheckout(first, first.checkout, modules).then((last) => report(first, { last }), failAll);
@@ -139,7 +143,10 @@ async function followUp(plan: BackupPlan, { point }: Work, modules: JobModules):
   if (plan.record.forgetFailure || pacing.mayForget(plan.id)) await forgetExpired(plan, modules);
 }
 
-/** Differs after a change that may break a run through no fault of the target. */
+/**
+ * A fingerprint of the volume's node (its *home*), its move and its service's running tasks. A change of these may
+ * break a run through no fault of the backup target.
+ */
 function surroundingsOf(view: View, { id, service }: BackupPlan): string {
   const row = view.table("volume").get(id);
   const running = [...view.table("task").by("service", service?.id ?? "")].filter(

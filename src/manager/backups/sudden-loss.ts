@@ -30,6 +30,7 @@ export function contentsOf(bytes: number, ages?: FileAges): Contents {
 /** Returns the size below which the data counts as lost. */
 export function leastBytes(record: BackupRecord, isDump: boolean, nowMs: number): number {
   const bytes = Math.min(baselineOf(record, isDump)?.bytes ?? 0, cleanupOf(record, nowMs)?.bytes ?? Infinity);
+  // Less than half of the last size is a loss, unless the data was too small to judge.
   return bytes < bytesMin[isDump ? "dump" : "files"] ? 0 : Math.floor(bytes / 2);
 }
 
@@ -58,6 +59,7 @@ export function afterSnapshot(record: BackupRecord, last: LastSnapshot): Pick<Ba
   const { loss } = record;
   const { at, contents, isDump } = last;
   const cleanup = cleanupOf(record, millis(at));
+  // While `isUnconfirmed`, no user has accepted the present data. So a `loss` after this line is an accepted one.
   if (record.isUnconfirmed || contents === undefined) return { loss, cleanup };
   if (loss) {
     // The user may have fixed the dump's command, and its broken output must not become usual.
@@ -74,10 +76,12 @@ export function baselineOf(
   isDump: boolean,
 ): Contents | undefined {
   if (isUnconfirmed) return undefined;
+  // A *generation* is a series of snapshots of the same data. Sizes from another one say nothing about this data.
   const known = [last?.contents, restored].find((each) => each?.generation === generation);
+  // The size of a database dump cannot be compared with that of files.
   if ((known?.isDump ?? last?.isDump ?? false) !== isDump) return undefined;
   if (known || last?.contents || isRestored) return known;
-  // Format 4 has only the length, which for files includes their holes.
+  // A record in the stored format 4 has only a length. For files that includes their holes, so only a dump's is used.
   return last && isDump ? contentsOf(last.bytes) : undefined;
 }
 

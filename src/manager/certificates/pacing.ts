@@ -56,12 +56,13 @@ export class Pacing {
     const nowMs = this.#clock.monotonic();
     const pace = this.#paceOf(name);
     if (pace.notBeforeMs > nowMs) return pace.notBeforeMs - nowMs;
-    // The challenge may be over, so a new leader looks at a renewal at once.
+    // A renewal (`issued`) whose order is placed is polled at once: its challenge may have ended under another leader.
     if (order && issued) return 0;
     pace.dueSinceMs ??= nowMs;
     const isLate = nowMs - pace.dueSinceMs >= (issued ? renewalConfirmationWaitMs : firstConfirmationWaitMs);
     const { serving, waiting } = confirmations(name);
     const awaitsNodes = waiting > 0 && !isLate && !order;
+    // At least one node must serve the challenge. The others are awaited only before the order, and only for a while.
     if (serving > 0 && !awaitsNodes) return 0;
     return isLate ? 4 * confirmationPollMs : confirmationPollMs;
   }

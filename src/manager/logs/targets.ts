@@ -89,6 +89,7 @@ function mayHaveLogs(view: View, task: Task, selector: LogSelector, follow: bool
   // time.
   const isLost = state === TaskState.ORPHANED || (task.nodeId !== "" && !view.table("node").get(task.nodeId));
   if (selector.kind === "service" && isLost) return false;
+  // A client that follows the logs, or names the task, also waits for a task that has not run yet.
   if (follow || selector.kind === "task") return true;
   // A rollback stops tasks that have no node yet.
   return task.nodeId !== "" && state >= TaskState.RUNNING && task.desiredState !== TaskState.REMOVE;

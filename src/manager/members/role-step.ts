@@ -88,6 +88,7 @@ function promote({ nodes }: RoleContext): RoleStep | undefined {
   return node && { kind: "grant", nodeId: node.id };
 }
 
+/** The last step of a demotion: finds a node that has left the Raft cluster, but whose row still says manager. */
 function demote({ nodes, voters, learners, removedRaftIds }: RoleContext): RoleStep | undefined {
   const node = nodes.find(({ role, manager, ...rest }) => {
     const isMember = manager !== undefined && (voters.includes(manager.raftId) || learners.includes(manager.raftId));

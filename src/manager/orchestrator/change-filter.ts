@@ -86,6 +86,7 @@ export class ChangeFilter {
    * it.
    */
   #volume(queue: WorkQueue, row: Volume | undefined, previous: Volume | undefined): void {
+    // The data has a new node, which the services that must share a node with its user have to follow.
     if (row?.home && row.home !== previous?.home) queueGroupOfVolume(this.#view, queue, row);
     if (!previous?.home) return;
     const isUnchanged =
@@ -140,7 +141,7 @@ export class ChangeFilter {
 
   /**
    * A node's new state concerns its slot in each global service. If tasks may not stay there, it concerns the slots of
-   * all its tasks. Its return concerns the slots of its stranded tasks.
+   * all its tasks. Its return concerns the slots of its *stranded* tasks, those that were cut off while it was down.
    */
   #node(queue: WorkQueue, id: string, row: Node | undefined, previous: Node | undefined): void {
     if (this.#global.size > 0 && concernsGlobal(row, previous)) {
@@ -155,7 +156,7 @@ export class ChangeFilter {
       for (const task of this.#view.table("task").by("node", id))
         if (roleOf(task) === "stranded") queue.addSlot(slotOf(task));
     }
-    // The end of a drain, or a new label, may let an old task stay. Its candidate is then one too many.
+    // The end of a drain, or a new label, may let an old task stay. Its replacement is then one too many.
     if (hasNewSpec(row, previous)) {
       for (const task of this.#view.table("task").by("node", id))
         if (task.serviceId !== "" && isWanted(task) && hasOtherWantedTask(this.#view, task))
@@ -208,6 +209,7 @@ function mattersToService(service: Service, row: Task | undefined, previous: Tas
     if (previous === undefined || previous.slot === 0) return false;
     return previous.jobIteration === undefined && isWanted(previous);
   }
+  // A revision that has not worked yet counts too, because its tasks may still prove it good.
   const isUpdating = hasUpdate(service) || fallbackRevisionOf(service) !== undefined;
   if (previous === undefined) return isUpdating;
   // The service may have changed while the task was stranded on a node that was down.
@@ -272,6 +274,7 @@ function mattersToSlot(view: View, row: Task, previous: Task | undefined): boole
   // later.
   if (state === TaskState.RUNNING && before !== TaskState.RUNNING)
     return row.restart !== undefined || hasOtherWantedTask(view, row);
+  // The node was drained or went down just as the scheduler chose it.
   return placedNow && evictsTasks(view.table("node").get(row.nodeId));
 }
 
@@ -279,6 +282,7 @@ function mattersToSlot(view: View, row: Task, previous: Task | undefined): boole
 function advancesHandover(view: View, row: Task | undefined, previous: Task | undefined): boolean {
   if (row === undefined || previous === undefined) return false;
   if (hasPullEnded(row, previous)) return true;
+  // Otherwise only a retry counts: a replacement that waits to start, in a slot where an earlier one has failed.
   if (row.desiredState !== TaskState.READY || !row.earlierFailures) return false;
   const isPrepared = stateOf(row) === TaskState.READY && stateOf(previous) !== TaskState.READY;
   const hasAdvanced = isPrepared || row.wait?.stage !== previous.wait?.stage;

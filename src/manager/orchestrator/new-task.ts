@@ -76,8 +76,8 @@ export function newSlotTask(
 }
 
 /**
- * The drains that the successor of a task has to complete. A drain passes from task to task until one has run for its
- * monitor time, because the reaper deletes the rows that would show where the slot came from.
+ * The IDs of the draining nodes that the slot has left. They pass from task to task until one has run for its monitor
+ * time, because the rows of old tasks, which would show where the slot came from, are deleted.
  */
 function openDrainsOf(context: ServiceContext, old: Task): readonly string[] {
   const since = old.restart?.runningSince;

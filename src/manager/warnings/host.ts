@@ -45,6 +45,7 @@ export function cpuVerdict(week: Series): Verdict {
   if (mean(recent) < calmShare.cpu) return "end";
   const earlier = burstsIn(week, calmShare.cpu, cpuPause);
   const current = earlier.pop();
+  // A warning begins only while the CPU is full in the latest period.
   if (current === undefined || current.ago > 0) return undefined;
   const hasHistory = week.filter((share) => share !== null).length >= day;
   // The CPU must stay full for twice as long as its longest earlier burst, within the limits of `cpuBurst`.

@@ -60,6 +60,7 @@ export async function goBack(hosts: MigrationHosts, names: readonly string[], fl
   io.stdout.write(findingLines(findings));
   if (findings.some(({ level }) => level === "blocks"))
     throw new CliError("The rollback to Docker Swarm is blocked. Nothing was changed.");
+  // A group that an interrupted command has left between the swarms (`isUnderway`) goes back without a question.
   const settled = chosen.filter((group) => !isUnderway(group));
   if (settled.length > 0) await requireConsent(`Return ${plural(chosen.length, "group")} to Docker?`, flags, io);
   const writer = await JournalWriter.takeOver(skep, "back");

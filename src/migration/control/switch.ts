@@ -27,7 +27,10 @@ export interface SwitchRequest {
   readonly isStaged: boolean | undefined;
   readonly ports: ImportedPorts | undefined;
   readonly retries: boolean;
-  /** Makes an ordinary service an imported one again, when a finished migration is reopened. */
+  /**
+   * Whether the service must never run in both swarms. Giving it makes an ordinary service an imported one again, as
+   * when a finished migration is reopened.
+   */
   readonly isExclusive?: boolean | undefined;
 }
 

@@ -58,6 +58,7 @@ export function requestedSocket(spec: ServiceSpec): TaskSocket | undefined {
 /** The rights of a task with this socket. They shrink at once when the service's `current` spec gives less. */
 export function socketRights({ deploysStack, certificate }: TaskSocket, current: ServiceSpec): Rights {
   const now = current.task?.socket;
+  // A current spec without such a socket keeps the old task's rights only if it asks for the stronger role admin.
   const stillDeploys = now ? now.deploysStack === deploysStack : socketRole.of(current) === "admin";
   const grants = certificate !== undefined && certificate === now?.certificate ? [`certificate=${certificate}`] : [];
   return deploysStack !== "" && stillDeploys

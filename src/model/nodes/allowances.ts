@@ -22,6 +22,7 @@ const isNeeded: Readonly<Record<Allowance, (access: HostAccess) => boolean>> = {
 export function allowancesOf(spec: ServiceSpec): readonly Allowance[] {
   const { hostAccess: access, hooks } = spec.task?.container ?? {};
   const needed = access === undefined ? [] : allowances.filter((allowance) => isNeeded[allowance](access));
+  // A privileged `post_start` or `pre_stop` hook needs that allowance even if its container is not privileged.
   return hooks && hasPrivilegedHook(hooks) && !access?.privileged ? ["privileged", ...needed] : needed;
 }
 

@@ -27,6 +27,7 @@ export function translateRouters(labels: ReadonlyMap<string, string>): Translati
         ?.toLowerCase()
         .replace(/@(docker|swarm)$/, "") ?? (services.length === 1 ? services[0] : "");
     const server = (key: string) => labels.get(`traefik.http.services.${service}.loadbalancer.server.${key}`);
+    // A service of another provider, such as `api@internal`, is not this container.
     const routes = service?.includes("@") ? undefined : routesOf(field("rule") ?? "", server("port"), server("scheme"));
     return { name, routes, middlewares: field("middlewares")?.split(",") ?? [] };
   });

@@ -27,6 +27,7 @@ export async function* searchLogs(
   clock: Clock,
 ): AsyncGenerator<LogBatch, void, void> {
   const matches = matcherOf(read);
+  // With `--tail N` and without `--follow`, each task's last N matches are held back until all lines have been read.
   const length = read.follow ? undefined : read.tail;
   const tails = new Map<string, Tail>();
   let heldBytes = 0;

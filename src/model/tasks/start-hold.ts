@@ -17,10 +17,11 @@ export const isStartHeld = ({ startHold }: Pick<Task, "startHold">): boolean =>
 export function withStartHold(task: Task, service: Service | undefined, specOfTask: () => ServiceSpec): Task {
   const awaited = service?.awaitedPoint;
   if (awaited === undefined || task.revision < awaited.revision) return task;
+  // Only a task with the image for which the point is taken may migrate the data.
   return specOfTask().task?.container?.image === awaited.image ? { ...task, startHold: "preparing" } : task;
 }
 
-/** The desired state that the task's node gets. */
+/** The desired state that the task's node gets. For a held task it is READY, so the node does not start it. */
 export function desiredStateOnNode(task: Task): TaskState {
   return isStartHeld(task) && task.desiredState < TaskState.SHUTDOWN ? TaskState.READY : task.desiredState;
 }

@@ -58,6 +58,7 @@ export class Inventory {
     const { store } = this.#modules;
     const setAside = followedRows(store).flatMap((row) => {
       if (isBindDirectory(row.id)) return [];
+      // A *set-aside* copy is kept under another name than the volume's own.
       const copies = hasOnlyWarning(row) ? copiesOf(row) : divergedCopiesOf(row).filter(({ name }) => name !== row.id);
       return copies.map(({ nodeId }) => nodeId);
     });

@@ -85,6 +85,7 @@ export function resolveHome(view: View, query: HomeQuery): HomeResolution {
   if (row.home === "") return resolveForgotten(view, row, evidence);
   const next = homeAfterRejoin(view, row, evidence) ?? homeAfterLateAnswer(view, row, evidence);
   const awaited = [...unaskedNodesOf(row), row.home, ...rejoinedNodes(view, row).map(({ id }) => id)];
+  // A node that could change the home is connected, but has not answered yet.
   const isOpen = evidence.silent.some((node) => awaited.includes(node.id) && isResponsive(node));
   if (isOpen && evidence.waitedMs < firstLookupTimeoutMs) return resolution(evidence, false);
   return resolution(evidence, true, next);
@@ -153,6 +154,7 @@ function resolveNewVolume(view: View, { id, task }: HomeQuery, evidence: Evidenc
     const row = withStale(view, newVolumeRow(view, user, { id, home: host, silent: [] }), nodeIdsOf(nodeCopies));
     return resolution(evidence, true, { row: withSplitCopies(view, row) });
   }
+  // Nothing is recorded here for data that gets no home, or for a directory that a node has already.
   if (!isOnlyCopy || (isBindDirectory(id) && nodeCopies.length > 0)) return resolution(evidence, isBriefWaitOver);
   // The *required* node is the one on which Docker ran the slot before a migration.
   const required = isBindDirectory(id) ? undefined : firstRequiredNode(view, task);
@@ -177,11 +179,13 @@ function resolveNewVolume(view: View, { id, task }: HomeQuery, evidence: Evidenc
     return silent.includes(required) && waitedMs < firstLookupTimeoutMs
       ? resolution(evidence, false)
       : homeAt(required);
+  // The task is running on its node's copy, so that node is the home, whichever copy is newer.
   const isOwnCopyInUse = own !== undefined && isRunning && ownCopy !== undefined && isInUse(ownCopy);
   if (isOwnCopyInUse) return isBriefWaitOver ? homeAt(own) : resolution(evidence, false);
   const mayAnswer = (node: Node): boolean =>
     user.policy === "prefer" ? isResponsive(node) : mayReturn(node, evidence);
   if (waitedMs < firstLookupTimeoutMs && silent.some(mayAnswer)) return resolution(evidence, false);
+  // The slot's own node is still silent. It most likely has the data, so it becomes the home anyway.
   if (own !== undefined && silent.includes(own)) return homeAt(own);
   const home = lastWritten(nodeCopies, own?.id) ?? (isRunning && ownCopy ? own : undefined);
   return home === undefined || isBindDirectory(id) ? found : homeAt(home);
@@ -225,11 +229,13 @@ function resolveAfterRestore(view: View, saved: Volume, evidence: Evidence): Hom
   const isGone = evidence.copies.has(row.home) && evidence.copies.get(row.home) === undefined;
   // A copy that `isReceiving` is a standby: it gets snapshots from the home, and so lags behind.
   const current = nodeCopies.filter(({ copy }) => !copy.pool?.isReceiving);
+  // If the row has no home, or the home lacks the data, a copy that is known to be stale must not take its place.
   const candidates =
     row.home === "" || isGone ? current.filter(({ node }) => !staleNodesOf(row).includes(node.id)) : current;
   const rejoined = nodeCopies.filter(
     ({ node, copy }) => isNewerNamesake(view, row, node) && !isFromEarlierDisk(row, copy),
   );
+  // A silent or removed home can be replaced only by its own host under a new node ID.
   const home = unasked.includes(row.home) ? lastWritten(rejoined) : lastWritten(candidates, row.home);
   // The backup may predate the data's first use. So the data is required from here on, and no task starts empty.
   const kept =

@@ -22,6 +22,7 @@ export function loadContainer(
       "FailedPrecondition",
       "a dump can only be loaded into a volume that is mounted once and without a subpath",
     );
+  // A volume inside another mount, or one in `readOnly`, becomes an empty read-only directory.
   const others = Mounts.filter((each) => each !== dumped && !isWithin(each.Target, initDirectory)).map((each) =>
     harmless(each, readOnly.includes(each.Target) || Mounts.some((outer) => isBelow(each, outer))),
   );

@@ -6,6 +6,7 @@ import { readFile } from "node:fs/promises";
 /** Undefined: the process has ended, or the host has cgroup v1, where every `oom` event is about a limit. */
 export async function readLimitHits(containerId: string, pid: number, root = ""): Promise<number | undefined> {
   const read = (path: string) => readFile(root + path, "utf8").catch(() => "");
+  // The cgroup v2 line looks like `0::/system.slice/docker-ID.scope`.
   const steps = /^0::(.*)/m.exec(await read(`/proc/${pid}/cgroup`))?.[1]?.split("/") ?? [];
   // An init system in the container moves itself further down.
   const own = steps.findIndex((step) => step.includes(containerId));

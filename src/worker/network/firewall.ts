@@ -51,7 +51,7 @@ export function firewallChains(udpPort: number): readonly BaseChain[] {
     ...internalPortChains,
     { name: "c_out", hook: "nat hook output priority -101", rules: publish },
     {
-      // The balancer would not answer these clients through the uplink.
+      // The balancer cannot reply to a client at 127.0.0.1, so that gets the host's address on the link between them.
       name: "c_post",
       hook: "nat hook postrouting priority 99",
       rules: [`oifname "${uplinkName}" ip saddr 127.0.0.0/8 snat to ${uplinkAddress}`],
@@ -155,6 +155,7 @@ export function isolationChains(subnet: string): readonly BaseChain[] {
     (end) =>
       `ip daddr ${subnet} ether ${end} & ${mask} == ${first} iifname != "skl*" ip saddr != @balancers ip daddr != @balancers drop`,
   );
+  // A packet from outside the subnet has kept the address of a real client.
   const ofClient = `ip saddr != ${subnet}`;
   return [
     {

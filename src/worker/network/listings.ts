@@ -68,6 +68,7 @@ export function tablesOf(listings: Listings): Tables {
   return {
     networks: new Map(networks),
     firewall: firewallOf(listings),
+    // The *uplink* is the link between the host and the load balancer's network namespace.
     hasUplink:
       hasAddress(links, uplinkName, uplinkAddress) &&
       hasAddress(devices, balancerUplink, balancerAddress) &&
@@ -81,7 +82,10 @@ export function tablesOf(listings: Listings): Tables {
   };
 }
 
-/** The engine attaches a veth device to its bridge before it moves the other end into the container. */
+/**
+ * Whether a container's veth device has lost its bridge. It cannot be a new one, because the engine attaches a device
+ * to its bridge before it moves the other end into the container.
+ */
 function isDetached({ ifname, master, link_netnsid }: Device): boolean {
   return /^veth[0-9a-f]{7}$/.test(ifname) && master === undefined && link_netnsid !== undefined;
 }
@@ -128,6 +132,7 @@ function remoteOf(forwarding: readonly Forwarding[], neighbours: readonly Neighb
     const mac = macOf(ip);
     remote.set(ip, lladdr === mac && bridged.has(mac) ? (hosts.get(mac) ?? "") : "");
   }
+  // A MAC address encodes its IP address, so forwarding entries without an ARP entry can be listed as incomplete.
   for (const mac of [...hosts.keys(), ...bridged]) {
     const ip = ipOf(mac);
     if (ip !== undefined && !remote.has(ip)) remote.set(ip, "");
@@ -172,6 +177,7 @@ function isolationOf(listing: string): IngressIsolation | undefined {
   const { prefix } = (rules[0]?.expr?.[0]?.match?.right ?? {}) as { readonly prefix?: { addr: string; len: number } };
   const subnet =
     prefix && areRulesOf(isolationChains(`${prefix.addr}/${prefix.len}`), rules) ? `${prefix.addr}/${prefix.len}` : "";
+  // The one entry of `detours` redirects the frames from the ingress network's VXLAN device to this node's balancer.
   const [[port, mac] = []] = elementsIn<readonly [string, string]>(listed, "detours");
   const redirect = port && { port, balancer: ipOf(mac ?? "") ?? "" };
   return { subnet, balancers: new Set(elementsIn<string>(listed, "balancers")), ...(redirect && { redirect }) };

@@ -116,6 +116,7 @@ export function withUnknown(known: Tables, have: Tables): Tables {
 /** The same for the load balancer's frontends: a virtual IP in one network (`vni`), or a published port. */
 function withUnknownFrontends({ networks, balancer, isolation }: Tables, have: Balancer): Balancer {
   if (!balancer.rules) return have;
+  // The kernel's frontends that must stay: those of unknown networks, and all ports while the ingress one is unknown.
   const unknown = [...(have.rules?.frontends ?? [])].filter(([frontend]) => {
     const at = parseFrontend(frontend);
     return "vni" in at ? !networks.has(at.vni) : !isolation;

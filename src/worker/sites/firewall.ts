@@ -24,6 +24,7 @@ function counting(name: string, priority: number): BaseChain {
   return { name: `c_${name}`, hook: `filter hook input priority ${priority}`, rules };
 }
 
+// Connections are counted before the host's firewall (`arrived`) and after it (`passed`).
 const countersText = tableText(
   table,
   counterNames.map((name) => `counter ${name} { }`),
@@ -96,6 +97,7 @@ export class SiteFirewall {
     this.#counts = counts;
     const closed = ports.filter((port) => nowMs - (this.#droppedAtMs.get(port) ?? -Infinity) < warningMs);
     warnings.set("sites", closed.map(closedText));
+    // No counters were listed: this is the first check, or somebody has removed the table.
     if (counts.size > 0) return;
     await call(nft(countersText));
     // Not every kernel has timeouts for single connections.

@@ -40,6 +40,7 @@ export class PortSuccessors {
     if (set === before && this.#departures.length === 0) return new Map();
     const routes = routesOf(set);
     const untilMs = nowMs + rememberedMs;
+    // The routes that this change has removed or altered.
     const departed = [...(set === before ? [] : routesOf(before))].flatMap(([key, route]) =>
       deepEqual(routes.get(key), route) ? [] : { ...route, key, untilMs },
     );
@@ -52,6 +53,7 @@ export class PortSuccessors {
     const successors = new Map<number, number>();
     for (const [port, departures] of Map.groupBy(this.#departures, (each) => each.port)) {
       const [successor, ...others] = new Set(departures.map(successorOf));
+      // All former routes of the port must agree on the new port, and no current route may still use the old one.
       if (successor !== undefined && others.length === 0 && !used.has(port)) successors.set(port, successor);
     }
     return successors;

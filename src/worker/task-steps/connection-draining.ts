@@ -5,6 +5,7 @@ import { drain } from "../drain/drain.ts";
 import type { MakeTaskStep } from "./task-step.ts";
 
 export const connectionDrainingStep: MakeTaskStep = (task, { connections, isServed, neighbours, clock, log }) => {
+  // A sidecar shares the network of another task, its *owner*. A job's task (desired state COMPLETE) does not count.
   const isSidecar = task.assignment.ties?.ownerTaskId && task.assignment.desiredState !== TaskState.COMPLETE;
   const mayServe = task.assignment.addresses.length > 0 || isSidecar;
   if (!connections || !mayServe) return undefined;
@@ -19,6 +20,7 @@ export const connectionDrainingStep: MakeTaskStep = (task, { connections, isServ
       const { assignment } = neighbours.networkOwnerOf(task);
       if (assignment.addresses.length === 0) return;
       const { observed } = task.container;
+      // `observed` has a `kind` in place of a container if the container is missing or not known yet.
       if ("kind" in observed || observed.state.kind !== "running") return;
       const { pid } = observed.state;
       const report = (message: string): void => task.announce({ message });

@@ -15,6 +15,7 @@ export const startHoldStep: MakeTaskStep = (task) => {
     follow(): undefined {
       const { state, message } = task.status;
       if (!task.isWanted) return;
+      // The container is created, and the leader holds its start back until the data is backed up.
       if (state === TaskState.READY && isStartHeld(task.assignment) && message !== waitMessage)
         task.report({ state, message: waitMessage });
       if (state !== TaskState.STARTING || hasReportedStart || !isRunning(task.container.observed)) return;

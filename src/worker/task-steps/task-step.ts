@@ -29,7 +29,7 @@ export interface TaskStep {
   /** Runs before each start, also after a reboot. */
   beforeStart?(): Promise<void>;
   afterStart?(signal: AbortSignal): Promise<void> | void;
-  /** True: the task does not get this state yet. The step wakes the task when that may have changed. */
+  /** True delays the report of this state, such as RUNNING. The step wakes the task when its answer may change. */
   holdsReport?(state: TaskState): boolean;
   /** Asked about a container that an earlier daemon started. True: it is restarted, and no end is reported. */
   needsRestart?(container: Container): boolean;

@@ -166,7 +166,7 @@ export class LocalTask {
     return this.#isIdle;
   }
 
-  /** Whether the leader may count the task as ready, although it has been idle since this process started. */
+  /** Whether the leader may still count the task as ready, although it has not served since this daemon started. */
   get isResuming(): boolean {
     return this.#isUnproven && this.#isIdle && !this.isRemoved && this.#assignment.desiredState === TaskState.RUNNING;
   }
@@ -189,6 +189,7 @@ export class LocalTask {
   /** Takes a newer version of the assignment. Only the files and the desired state can differ, and that only forward. */
   update(assignment: TaskAssignment): void {
     const { version, files, desiredState } = assignment;
+    // A later desired state, such as SHUTDOWN after RUNNING, is a new order. An earlier one is an outdated message.
     const isOrder = desiredState > this.#assignment.desiredState;
     if (!isOrder && (desiredState < this.#assignment.desiredState || version === this.#assignment.version)) return;
     this.#assignment = isOrder ? assignment : { ...this.#assignment, version, files };
@@ -278,6 +279,7 @@ export class LocalTask {
   }
 
   statusAfter(report: Report, observed = this.container.observed): TaskStatus {
+    // An unhealthy task's error gains the reason of its last probe. A stopped task shows what failed while it stopped.
     const cause = this.wasUnhealthy && report.err?.endsWith(unhealthyError) ? this.probed?.reason : undefined;
     const err = cause ? `${report.err}: ${cause}` : report.state === TaskState.SHUTDOWN && this.stopError;
     const explained = err ? { ...report, err } : report;

@@ -60,6 +60,8 @@ export class StatusWriter {
       this.#stored(change);
       report();
     };
+    // The disk has refused the write. The end of a task that must not run again is reported only once a restart is
+    // prevented, and any other status at once. Returns whether the status has been reported.
     const refused = (): boolean => {
       if (!mustSync) report();
       if (isReported || isGuarding) return isReported;

@@ -117,7 +117,10 @@ export async function listCopies(request: CopiesRequest, modules: Modules, signa
   }
 }
 
-/** Repairs the symlinks into pools before `find` looks at them. Data whose pool has a fault does not count as missing. */
+/**
+ * Adds each copy's status in its *pool*, a Btrfs file system that keeps snapshots. Asking for the statuses repairs the
+ * symlinks into pools, so it comes before `find`. Data whose pool has a fault does not count as missing.
+ */
 async function withPools(
   { names, asksPool = false }: CopiesRequest,
   { poolMover }: Modules,
@@ -168,6 +171,7 @@ async function findVolumes(
   const volumes = (await engine.describeVolumes(signal)).filter(isWanted);
   const found: VolumeCopy[] = [];
   for (const volume of volumes) {
+    // A volume with the option `o=bind` is only a name for a directory, which may be on a network file system.
     const directory = wanted.size > 0 ? boundDirectoryOf(volume.options) : undefined;
     const facts = directory === undefined ? undefined : await files?.look(directory).catch(() => undefined);
     const mark = isHome ? await marks?.ensure(volume) : undefined;

@@ -37,7 +37,10 @@ export async function pruneVolumes(
   return answer;
 }
 
-/** The removal of a task's container may still set a volume aside, and the leader looks for such copies next. */
+/**
+ * Waits until no task's container has the label. The removal of such a container may still save its anonymous volume
+ * under a new name (set it *aside*), and the leader looks for such copies next.
+ */
 async function untilTasksAreGone(
   { label, value }: VolumePrune,
   untilMs: number,
@@ -55,7 +58,7 @@ async function resolveVolumes(
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   const { label, value, names } = request;
-  // For the engine, an empty value matches every value.
+  // A request selects by label, or else by name. An empty value must not reach the engine, where it matches any value.
   if (value !== "") return engine.volumes({ [label]: value }, signal);
   const wanted = new Set(names);
   const volumes = (await engine.describeVolumes(signal)).filter(({ name }) => wanted.has(name));

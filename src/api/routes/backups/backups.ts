@@ -55,7 +55,7 @@ async function list(call: LeaderCall): Promise<ApiResponse> {
   const answer: BackupList = {
     ...rest,
     ...(Target !== undefined && seesHost(rights) && { Target }),
-    // The state has a backup even if the view has no row for it.
+    // The backup of the swarm's state is always in the list, so it is removed for a caller with a limited view.
     Backups: Backups.filter(({ Name }) => Name !== stateId || !shared.isLimited).map((status) =>
       asSeenBy(call, withProgress(call, status)),
     ),
@@ -163,6 +163,7 @@ async function update(call: LeaderCall): Promise<ApiResponse> {
   const schedule = body.has("Schedule") ? body.text("Schedule") : undefined;
   const fault = schedule === undefined ? undefined : defaultScheduleFault(schedule);
   if (fault) throw invalid(`Schedule must be a cron pattern such as "*/10 * * * *": ${fault}`);
+  // `Verify` is either an unknown word, or is missing from a request that sets nothing else.
   if (verify === undefined && (text !== "" || (savesCheckouts ?? schedule) === undefined))
     throw invalid(`Verify must be one of ${verifyModes.join(", ")}`);
   await leaderPart(call, "backups").update(call.request.id, { verify, savesCheckouts, schedule });

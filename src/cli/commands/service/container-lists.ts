@@ -52,6 +52,7 @@ function withoutHosts(entry: string, removed: readonly string[]): string[] {
 /** Repeated `--env` flags as docker treats them: the last one of a name counts, and keeps its own place. */
 export function lastOfEachName(entries: readonly string[]): string[] {
   return entries.filter((entry, index) => {
+    // An entry stays unless a later, different one has its name. A bare name, such as `DEBUG`, always stays.
     const later = entries.slice(index + 1);
     return later.every(
       (other) => other === entry || variableName(other) !== variableName(entry) || !entry.includes("="),

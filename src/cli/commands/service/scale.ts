@@ -85,6 +85,7 @@ class Scaler {
   async #update({ name, count }: Target): Promise<Outcome> {
     const replicas = parseReplicas(count);
     let service = await this.#read(name);
+    // If this service is a sidecar, and the command also names the service beside which it runs, that one goes first.
     const owner = this.#targets.find((each) => each.name === ownerOf(service) && !this.#outcomes.has(each));
     if (owner) {
       // The owner's own turn reports its failure.

@@ -53,6 +53,7 @@ export async function restoreOnNewServer(url: string, restore: Restore, io: Io):
   const machine = machineAt(url, io);
   const client = machine.skep();
   const target = restore.address();
+  // A *drill* only rehearses the recovery: the old server keeps running, and keeps its backups.
   const saved = isDrill ? undefined : await backupsOfSavedHost(url, io);
   if (saved?.Target === target && saved.State === "on")
     throw new CliError(

@@ -33,10 +33,14 @@ export function defer(
   // which notes the ports and the site that it publishes for its sidecars.
   const names = precedes ? placementLabels : present.Labels?.[originsLabel] === undefined ? [originsLabel] : [];
   const deferred = partsOf(spec, names, precedes !== undefined && hasSameSettings);
+  // The spec to compare gets the present values of the deferred parts, so that they show no difference.
   return { spec: withDeferred(spec, partsOf(present, names, deferred.container !== undefined)), deferred };
 }
 
-/** A step inherits what its service shares with others, which also depends on their keys and replicas. */
+/**
+ * Picks the named labels from a spec. `withSharing` adds the container's labels and host access: a step inherits those
+ * from its service, where they also depend on the keys and replicas of other services.
+ */
 function partsOf({ Labels, TaskTemplate }: ServiceSpec, names: readonly string[], withSharing: boolean): Deferred {
   const { Labels: own = {}, HostAccess } = TaskTemplate.ContainerSpec ?? {};
   return {

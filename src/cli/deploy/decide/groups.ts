@@ -23,6 +23,7 @@ export function needsDataNodes(selection: Selection, request: DeployRequest, mem
   );
 }
 
+/** Only a Compose command, with Compose's defaults and several services, starts a group on its data's node. */
 const followsData = ({ file }: Selection, request: DeployRequest): boolean =>
   isCompose(request) && file.defaults === "compose" && file.services.length > 1;
 
@@ -43,6 +44,7 @@ export function withDataNodes(
   // By group: its first service whose data is on a known node.
   const holders = new Map<string | undefined, ExpectedMember>();
   const all = selection.file.services;
+  // Pairs of a service and the node with its data. Its volumes come first, and then its bind-mounted directories.
   const candidates = [
     ...all.flatMap((each) => writtenDataOf(modelOf(each.spec)).map(({ id }) => [each, nodes.get(id)] as const)),
     ...all.map((each) => [each, directoryNodes.get(each.name)] as const),

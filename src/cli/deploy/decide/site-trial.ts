@@ -56,8 +56,10 @@ export function siteTrial(
     const fault = kind === "config" ? pageFault(content) : parsePasswords(content);
     if (typeof fault === "string")
       throw new CliError(`${change.origin}: the label ${label.name} cannot use ${kind} ${change.name}: ${fault}`);
+    // The service has this label already, so the secret or config exists, and the trial can keep the label.
     if (text === present?.Labels?.[label.name]) continue;
     delete labels[label.name];
+    // The secret holds passwords. The trial keeps the service's present password label, or else says that it has none.
     if (kind === "secret") {
       refuseOpenPort(spec);
       labels[label.name] = present?.Labels?.[label.name] ?? noPassword;
@@ -107,6 +109,7 @@ function routeTrial(
   const secret = labels[httpCertificate.name];
   const change = changeOf(changes, "secret", secret, labels);
   const isAsBefore = httpLabels.every(({ name }) => labels[name] === present?.Labels?.[name]);
+  // The real labels work in the trial, unless they change together with the certificate in their secret.
   if (secret === undefined || change === undefined || isAsBefore) return { labels: Labels, pending: [], after };
   // The trial gives each route the scheme `http://`, as in `shop.example` → `http://shop.example`. Such routes need no
   // certificate, and still show whether the names are free.

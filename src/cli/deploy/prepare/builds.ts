@@ -182,6 +182,7 @@ export async function withPresentImages(
     // A service that names an image keeps only what --build has given it.
     if (!isWanted && !(spec && isStoredImage(imageOf(spec)))) continue;
     const query = { name: storedRepository(stack.name, key) };
+    // An existing service keeps its image. A new one gets the last pushed image, or in a plan that of its file.
     const [last] = spec ? [] : await client.get<StoredImage[]>("/skep/v1/images", { query });
     const own = spec ?? (isPlan ? stack.services.find(({ name }) => name === service)?.spec : undefined);
     if (last?.Ready && last.Stack === stack.name && !isPlan) kept.set(service, builtFrom(last));

@@ -56,6 +56,8 @@ export async function readSnapshot(
   const selection = select(file, request, members);
   const isFirst = members.length === 0;
   const addsNames = isCompose(request) && addedContainerNames(selection.stack, members).length > 0;
+  // The second round. A first deploy looks for an earlier record of the stack, and for Docker Compose's own containers.
+  // New container names are compared with those of other projects, and `--no-recreate` needs the state of the jobs.
   const [stackRecord, volumes, composeContainers, composeServices, state] = await allInOrder([
     record ?? (isFirst ? readRecord(name, client) : undefined),
     readVolumes(selection, request, members, listed, client),

@@ -36,6 +36,7 @@ export async function untilDue(
   await writer.update((tx) => {
     if (phaseOf(tx, point) === "requested") changePoints(tx, point, volumes, { phase: "prepared" });
   });
+  // Another loop moves the point from `prepared` to `due` once a task waits for nothing else, or withdraws it.
   if (!(await until(() => phaseOf(store, point) !== "prepared", dueWaitMsMax, clock, signal)))
     throw new SwarmError("DeadlineExceeded", "the replaced task did not stop within an hour");
   if (phaseOf(store, point) !== "due") throw new Withdrawn();
@@ -43,12 +44,14 @@ export async function untilDue(
 
 /** Returns when the containers that waited for the point have started, or the node has ended the pause anyway. */
 export async function untilStarted(point: OwnedPoint, { store, clock }: WriterModules, signal: AbortSignal) {
+  // A point's owner is a stack's release, or else a single service.
   const stack = store.table("release").get(point.owner)?.stack;
   const serviceIds = stack === undefined ? [point.owner] : servicesBy(store, "stack", stack).map(({ id }) => id);
   const hasStartsLeft = (id: string): boolean => [...store.table("task").by("service", id)].some(isAboutToStart);
   await until(() => phaseOf(store, point) === undefined && !serviceIds.some(hasStartsLeft), holdMsMax, clock, signal);
 }
 
+/** Whether the task has waited for the point and may start now, but its container has no process yet. */
 function isAboutToStart(task: Task): boolean {
   if (task.startHold !== "released" || !isWanted(task) || task.desiredState === TaskState.READY) return false;
   const state = stateOf(task);

@@ -29,6 +29,7 @@ export class HeldStarts extends LeaderLoop {
   override onChanges(changes: readonly RowChange[]): void {
     for (const { table, id, row } of changes) {
       // Most changes are those of other tasks, and a pass reads every service.
+      // A change matters if its task was waiting until now, or if it is in another table while any task waits.
       const isRelevant = table === "task" ? this.#taskIds.delete(id) : this.#taskIds.size > 0;
       const isHeld = table === "task" && row !== undefined && isWaiting(row);
       if (isHeld) this.#taskIds.add(id);
@@ -65,6 +66,7 @@ export class HeldStarts extends LeaderLoop {
 
 const isWaiting = (task: Task): boolean => isStartHeld(task) && isWanted(task) && !isTerminal(stateOf(task));
 
+/** Writes a decision: the new state of the restore points, the tasks that fail, and the next hold of the others. */
 function apply(tx: Transaction, owner: string, { points, holds, rejected }: StartDecision, nowMs: number): void {
   if (points) putPoints(tx, owner, points);
   for (const task of rejected?.tasks.slice(0, tasksPerWrite) ?? []) {

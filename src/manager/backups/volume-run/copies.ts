@@ -1,4 +1,5 @@
-// Has the home read a group's files at one instant: into staging copies, or in place into draft snapshots.
+// Has the *home*, the node with the data, read the files of a group of volumes at one instant: into local staging
+// copies, or in place into draft snapshots.
 
 import { SwarmError } from "../../../base/index.ts";
 import { NewSnapshot, type Repository, type TransferResult, TransferStep } from "../../../gen/skep/v1/transfer.ts";
@@ -33,6 +34,7 @@ export class Copies {
         parents: this.#home.parents,
       });
       const staging = await this.#home.step(volume, { step: TransferStep.PREPARE, isSnapshot: true });
+      // A reflink copy shares the volume's blocks, and so takes no space.
       sum.bytes += staging.canClone ? 0 : changedBytes;
       sum.files += size?.files ?? 0;
       if (room === "tight") copier.checkFreeSpace({ volume, to: this.#home.id, isSnapshot: true }, sum, staging);
@@ -59,9 +61,10 @@ export class Copies {
       },
       progress: () => progress("copying"),
       random,
-      // An idle writer may write at any moment before the pause would end.
+      // Idle writers usually need no pause. With `holdMs` they do, because they must not write during that time.
       skipsIdlePause: holdMs === undefined,
       refuseStop: (why) => {
+        // The result is the error to throw. Undefined allows stopping the containers in place of a pause.
         if (why.code !== "long-pause") return why;
         return mayStop ? undefined : new SwarmError(why.kind, `${why.message}. ${pauseRemedy}`, { code: why.code });
       },

@@ -38,12 +38,14 @@ export async function clearNode(
   const before = await list();
   if (before === undefined) return silent;
   const removable = removabilityIn(store);
-  // The removal by label also waits for the last containers, which may still set anonymous volumes aside.
+  // The removal by label takes every volume with the stack's label, so it runs only if all of them may go. It also
+  // waits for the last containers, which may still save their anonymous volumes under new names.
   if (before.every((copy) => stackIn(copy.labels) !== stack || (isOwn(copy) && removable(copy) === true)))
     await volumes.prune(stackLabel, stack, [node.id]);
 
   const rest = await list();
   if (rest === undefined) return silent;
+  // The preview's remaining volumes, such as those without the label, are removed by name.
   const own = rest.filter(isOwn);
   const evaluate = removabilityIn(store);
   const names = own.flatMap((copy) => (evaluate(copy) === true ? copy.name : []));
@@ -55,7 +57,7 @@ export async function clearNode(
   return blocker ? { blocker } : { staying: rest.flatMap((copy) => (own.includes(copy) ? [] : volumeOf(copy))) };
 }
 
-/** A restored volume has no label, so its row tells. */
+/** Whether the stack owns the volume. A restored volume has no label, so its row in the store names the stack. */
 function isOfStack(view: View, copy: VolumeCopy, stack: string): boolean {
   if (isAnonymousCopy(copy.name, copy.labels)) return copy.labels[anonymousCopyLabels.stack] === stack;
   if (isExternalVolume(projectOf(view, stack), volumeOf(copy))) return false;

@@ -47,6 +47,7 @@ export function releasesRunBy(stack: Stack, service: Service) {
  */
 export function isJobInEffect(view: View, job: Service): boolean {
   const name = stackOf(specOf(view, job)) ?? "";
+  // No recorded deploy has the job, so no rollback can have undone it.
   if (!releasesOf(view, name).some((release) => memberOf(release, job.name))) return true;
   const stack = new Stack(view, name);
   // The releases that the services which depend on this job (`after`) are running.
@@ -62,7 +63,7 @@ export function isJobInEffect(view: View, job: Service): boolean {
   );
 }
 
-/** What a failed release has not changed still counts as the good release. */
+/** Puts the last release that converged first. A service that a failed release left unchanged counts as running it. */
 function goodFirst({ lastGood }: Stack, releases: readonly Release[]): readonly Release[] {
   return lastGood ? [lastGood, ...releases] : releases;
 }

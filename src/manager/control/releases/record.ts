@@ -61,6 +61,7 @@ export function recordWrite<T>(tx: Transaction, lock: StackLock, write: () => T)
   });
   const changed = [...new Set([...respecified, ...ofSites])];
   const opens = changed.length > 0 && !lock.isRun;
+  // The holder's first real change opens its release, and later writes add to that.
   const release = before.release(lock.release) ?? (opens ? openRelease(tx, before, lock) : undefined);
   // What a run starts, or `up` brings back, joins the newest release, so that the next rollback keeps its target.
   const joined = lock.isRun && !wasTarget ? [...returned, ...changed] : returned;
@@ -69,6 +70,7 @@ export function recordWrite<T>(tx: Transaction, lock: StackLock, write: () => T)
     tx.put("release", withChanges(withMembers(release, returned, after, lock), changed, after, lock));
   else if (newest && joined.length > 0)
     tx.put("release", withCompleted(withMembers(newest, joined, after, lock), newest));
+  // The lock tracks the deploy's progress: which services it has sent, and how they were before (`replaced`).
   const isSent = (name: string): boolean => written.includes(name) && after.services.has(name);
   const deploy = lock.deploy && {
     ...lock.deploy,
@@ -108,7 +110,7 @@ function withChangedSites(tx: Transaction, stack: Stack, written: readonly strin
   );
 }
 
-/** A run needs a service to own its task, and creates it without replicas. */
+/** Marks the services that a one-off run has created without replicas, only because its task needs a service. */
 function markPlaceholders(tx: Transaction, before: Stack): void {
   const after = new Stack(tx, before.name);
   for (const [name, service] of after.services)
@@ -158,11 +160,13 @@ export function concludeRelease(tx: Transaction, release: Release, result: Relea
   const isBack = result === "failed" && stack.lastGood && stack.matches(stack.lastGood) && !stack.matches(release);
   const services = release.services.map((member) => {
     const service = stack.services.get(member.name);
+    // A rollback does not repeat a job, such as a migration, that had completed in the release it returns to.
     const ranOnce = release.rollbackTo > 0 && memberOf(stack.release(release.rollbackTo), member.name)?.hasCompleted;
     return { ...member, hasCompleted: ranOnce || (service !== undefined && hasCompleted(stack, service)) };
   });
   const files = result === "converged" ? settleFiles(tx, stack) : [];
   tx.put("release", { ...release, services, files, error, result: isBack ? "rolled back" : result });
+  // Once a rollback has converged, the failed release before it counts as rolled back.
   const undone = result === "converged" && release.rollbackTo ? stack.release(release.number - 1) : undefined;
   if (undone?.result === "failed") tx.put("release", { ...undone, result: "rolled back" });
 }
@@ -205,6 +209,7 @@ export function endLock(tx: Transaction, lock: StackLock, result?: ReleaseResult
   // The holder has seen somebody else's change converge, which says nothing about its own release.
   const other = result === "converged" && release?.changed.find((name) => !isMinor(stack.changesSince(release, name)));
   if (release && other) return concludeRelease(tx, release, "superseded", `${other} was changed in the meantime`);
+  // Without a result, services that were never sent mean that the deploy was cut short.
   if (release && (result || pending.length > 0))
     return concludeRelease(tx, { ...release, pending }, result ?? "interrupted", error);
   if (result === "failed" && !lock.rollback) return recordRefusal(tx, stack, lock);
@@ -232,6 +237,7 @@ export function markRefusal(tx: Transaction, stack: string, isRefused: boolean):
 /** Frees the stack of a deploy that did not reach its end. */
 export function abortLock(tx: Transaction, lock: StackLock, result?: ReleaseResult, error = ""): void {
   endLock(tx, lock, result, error);
+  // Release 0 means that the deploy has changed nothing, and so has opened no release.
   if (lock.release === 0 && !lock.isRemoval && !lock.isRun) markRefusal(tx, lock.id, true);
 }
 
@@ -256,6 +262,7 @@ export function dropSurplus(tx: Transaction, stack: string): void {
 function surplus(newestFirst: readonly Release[]): readonly Release[] {
   const newest = newestFirst[0];
   const good = newestFirst.find(({ result }) => result === "converged");
+  // The deploys that took restore points, which are backups of volumes from just before the deploy.
   const saving = newestFirst.filter(({ points, rollbackTo }) => points[0] && !rollbackTo);
   // A restore point holds the data from before its release, so the release before it stays too.
   const ofPoints = saving.slice(0, pointsKept).flatMap(({ number }) => [number, number - 1]);

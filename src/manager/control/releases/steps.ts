@@ -52,6 +52,7 @@ export function trySteps<T extends RollbackStep>(
       }
     }
     const [first] = refusals.values();
+    // No step of this round has worked, so another round would not help.
     if (first && refusals.size === left.length) throw first;
     left = [...refusals.keys()];
   }
@@ -129,6 +130,7 @@ function returnToSpec(tx: Transaction, service: Service, spec: ServiceSpec, nowM
     return updateService(tx, service.id, service.meta?.version ?? 0, spec, options);
   }
   checkTaskCapacity(tx, spec, present);
+  // An earlier revision with this very spec is reused. Otherwise the spec gets a new number.
   const stored = [...tx.table("revision").by("service", service.id)].find(
     (each) => each.number !== service.revision && deepEqual(each.spec, spec),
   );

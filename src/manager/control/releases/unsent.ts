@@ -51,8 +51,10 @@ export function forgetUnsent(tx: Transaction, name: string): void {
 export function staysOnRollback(view: View, service: Service, user: string | undefined, nowMs: number): boolean {
   const spec = specOf(view, service);
   const unsent = releasesOf(view, stackOf(spec) ?? "")[0]?.unsent;
+  // The failed deploy has changed this service after all, or somebody has changed it since.
   if (!unsent?.names.includes(service.name) || service.specVersion > unsent.version) return false;
   if (user !== unsent.author || nowMs - millis(unsent.failedAt) > followUpMs) return false;
+  // If an earlier revision is the last one that worked, the rollback should return to that.
   return !isJob(spec) && (lastGoodRevisionOf(view, service) ?? service.revision) === service.revision;
 }
 

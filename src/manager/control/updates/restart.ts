@@ -20,7 +20,7 @@ import { canRollBack, revisionOf, specOf, type Transaction, type View } from "..
 import { isMinor, releaseChanges } from "../releases/stack.ts";
 import { putSpec } from "./update.ts";
 
-/** `isInPlace`: a Compose project keeps its containers even if it starts first by default, as a site does. */
+/** `isInPlace`: restart the existing containers, as Compose does, even if the service's updates are start-first. */
 export function restartService(tx: Transaction, service: Service, isInPlace = false): void {
   const refusal = refusalOf(tx, service);
   if (refusal) throw new SwarmError("FailedPrecondition", refusal);
@@ -51,6 +51,7 @@ function hasOpenChange(view: View, service: Service): boolean {
   // The last good revision; undefined once the current revision has worked.
   const good = fallbackRevisionOf(service);
   if (good === undefined || !(isUpdating(service) || updateStatus?.state === UpdateState.PAUSED)) return false;
+  // Since that revision, the service was only restarted or scaled.
   if (isMinor(releaseChanges(revisionOf(view, id, good).spec, specOf(view, service)))) return false;
   return [...view.table("task").by("service", id)].some((task) => isWanted(task) && task.revision !== service.revision);
 }

@@ -86,6 +86,8 @@ export class NodeFacts implements DataFacts {
     const copies = copiesIn(answers, id);
     if (copies.some((copy) => !isBlankDirectory(copy))) return "files";
     const home = this.#view.table("volume").get(id)?.home;
+    // No files were found. That is certain only if the *home*, the node with the data, has answered. Without a home,
+    // every node that is not down must have.
     const isUnknown = home
       ? !answers.some(({ node, unanswered }) => node.id === home && !unanswered)
       : answers.some(
@@ -184,6 +186,7 @@ export class NodeFacts implements DataFacts {
   get searchedDirectories(): ReadonlyMap<string, boolean> {
     return new Map(
       [...this.#written].flatMap(([id, found]) =>
+        // An unchanged directory is undecided until it has a home, or its tasks have had the chance to write.
         isBindDirectory(id) && found !== undefined && (found || this.hasHome(id) || this.isOnlyRead(id))
           ? [[id, this.isOnlyRead(id)]]
           : [],
@@ -215,6 +218,7 @@ export class NodeFacts implements DataFacts {
         // Project files that a deploy has synced (`laid`), and that nobody has changed, are no writes.
         copy.laid?.isUnchanged ? [] : lastChangeMs(copy, askedMs, clock.now()),
       );
+      // A change since the directory was mounted is a write. Without one, a silent node leaves the question open.
       this.#written.set(id, times.some((ms) => ms >= (sinceMs ?? 0)) || (isSilent ? undefined : false));
       this.#changedMs.set(id, Math.max(...times.filter(Number.isFinite)));
     }

@@ -8,6 +8,7 @@ import { isVisitor, taskTakenOverBy, type View } from "../../../store/index.ts";
 export function lostVisitors(view: View, nodeId: string, { taskId, balancers }: VisitorQuestion): LostVisitors {
   const task = view.table("task").get(taskId);
   const old = task?.nodeId === nodeId ? taskTakenOverBy(view, task) : undefined;
+  // The node knows each unreachable peer only by the address of that peer's load balancer in a network.
   const names = balancers.flatMap(({ networkId, ip }) => {
     const owner = view.table("address").get(`${networkId}/${ip}`)?.owner;
     const node = owner?.$case === "nodeId" ? view.table("node").get(owner.value) : undefined;

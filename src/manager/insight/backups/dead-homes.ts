@@ -12,7 +12,7 @@ import { dataWaitIn } from "../volumes/help.ts";
 
 const namesMax = 5;
 
-/** The kinds that follow from the death of a home. */
+/** The kinds of problems that follow from the death of a *home*, the node that has a volume's data. */
 const consequences = new Set([
   "volume-lost",
   "backup-late",
@@ -51,7 +51,7 @@ function lossText(ids: readonly string[], { view, nowMs }: SwarmFacts): string {
   return `${sinceCycle}, and ${listSome(others, namesMax)} the writes ${sinceBackup}`;
 }
 
-/** The node that has a complete standby of the volume, unless it is down. */
+/** The node that has a complete *standby* of the volume, a copy that is updated in cycles, unless it is down. */
 function standbyNodeOf(view: View, id: string): Node | undefined {
   const row = view.table("volume").get(id);
   const standby = row && standbyOf(view, row);
@@ -69,6 +69,7 @@ export function summaryOf(kind: string, object: ProblemObject, swarm: SwarmFacts
   const home = object.Type === "node" ? object.ID : swarm.view.table("volume").get(volume)?.home;
   const restorable = restorableOn(home ?? "", swarm);
   const [first] = restorable;
+  // Either nothing can be restored, or this is the merged problem itself.
   if (first === undefined || (kind === "volume-lost" && volume === first)) return undefined;
   return object.Type === "node" || restorable.includes(volume) ? `volume-lost:${first}` : undefined;
 }

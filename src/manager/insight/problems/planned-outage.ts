@@ -17,9 +17,12 @@ export const plannedText = "This is planned: it was drained first, and no task i
 export function isPlannedOutage({ id, status, drainingSince }: Node, { view, nowMs }: SwarmFacts): boolean {
   if (status?.state !== NodeState.DOWN || drainingSince === undefined) return false;
   const drainedForMs = millis(status.since) - millis(drainingSince);
+  // The drain must have come first. After an old drain, only a node that announced its shutdown (`hasLeft`) counts.
   if (drainedForMs < 0 || (drainedForMs > recentDrainMs && !status.hasLeft)) return false;
   const tasks = view.table("task");
+  // The drain was not finished: the node still has a task that should run.
   if ([...tasks.by("node", id)].some((task) => isActive(task) && isLive(task))) return false;
+  // These volumes have their data on this node. The outage is a problem if an unplaced task waits for one of them.
   const homed = new Set([...view.table("volume").by("home", id)].map((volume) => volume.id));
   if (homed.size === 0) return true;
   const waiting = [...tasks.all()].filter((task) => isActive(task) && task.nodeId === "");

@@ -49,8 +49,10 @@ export class ServiceFacts {
   }
 
   #findFailures(): Failures {
+    // A stopped service has no failures to report, and neither has the service of a one-off run.
     if (!activityOf(this.service).hasTasks || this.service.oneOffOf) return { failures: [], leftOut: 0 };
     const { view, nowMs } = this.#swarm;
+    // The states after SHUTDOWN include FAILED and REJECTED. This cheap test spares a healthy service the full search.
     const mayHaveFailed = (task: Task): boolean => stateOf(task) > TaskState.SHUTDOWN || wasCutShort(task, this.spec);
     return (this.#failures ??= this.tasks.some(mayHaveFailed)
       ? failuresOf(view, this.service, Map.groupBy(this.tasks, slotKeyOf).values(), nowMs)

@@ -45,6 +45,7 @@ export class AccessLogs {
     const known = [...cursor.matchAll(/(\w{1,8})-(\w{1,10})/g)];
     const positions = new Map(known.map(([, key, at = ""]) => [key, Number.parseInt(at, 36) || 0]));
     const share = Math.floor(Math.min(bytesMax.node, bytesMax.all / nodes.length));
+    // A proxy may log a service's requests under an alias such as `SERVICE_ID--2`.
     const aliases = this.#proxies.aliases().filter((id) => services.has(serviceOfAlias(id)));
     const asked = { serviceIds: [...services.keys(), ...aliases], site, bytesMax: share, filter };
     const Incomplete = gaps.map(({ node, text }) => ({ Node: node?.name ?? "unknown", Reason: text }));
@@ -54,6 +55,7 @@ export class AccessLogs {
     const reads = nodes.map(async (node) => {
       const key = node.id.slice(0, keyLength);
       const Node = nodeName(node);
+      // Position 0 marks a client's first request. A node that is missing in a later cursor is read from 1 instead.
       const after = positions.get(key) || Number(cursor !== "");
       const value = { ...asked, after, linesMax: tail };
       const withinMs = filter ? searchTimeoutMs : timeoutMs;

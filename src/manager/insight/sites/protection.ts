@@ -58,7 +58,7 @@ export class ProtectionEvaluator {
     return { ...(Guards.length > 0 && { Guards }), ...(Protection.length > 0 && { Protection }) };
   }
 
-  /** The address that admits the requests of the route. */
+  /** The address of the single sign-on service that decides on the route's requests, if it has one. */
   signInOf(service: Service, route: SiteAddress): string | undefined {
     return guardsAt(this.#rows, specOf(this.#view, service), route).find(({ guard }) => guard.key === "auth")?.value;
   }
@@ -69,6 +69,7 @@ export class ProtectionEvaluator {
     const [lacking] = part?.lacking ?? [];
     if (lacking === undefined) return undefined;
     const { label, open, noun } = lacking.guard;
+    // `closure` says why single sign-on cannot work. Any other guard is lacking because its setting or secret is gone.
     if (lacking.closure) return { ...lacking.closure, reason: `it returns 404, because ${lacking.closure.reason}` };
     return {
       reason: `it returns 404, because the ${noun} of ${lacking.route} no longer exists`,
@@ -82,11 +83,13 @@ export class ProtectionEvaluator {
       const key = routeKey(part);
       const [first] = part.lacking;
       if (first === undefined) return [];
+      // Whether the whole route is closed, rather than only a path below it.
       const isWhole = key === routeKey(part.route);
       if (first.closure) {
         const message = `${key} returns 404, because ${first.closure.reason}.`;
         return { severity: isWhole ? "failure" : "warning", message, remedies: [first.closure.remedy], key };
       }
+      // The path was protected before. It stays closed until a user restores the rule, or makes the path public.
       const labels = part.lacking.map(({ guard }) => guard.label.name).join(" and ");
       const opening = part.lacking.map(({ guard }) => `${guard.label.name}=${guard.open}`).join(" and ");
       const holder = this.#rows.get(first.route)?.service ?? service.name;

@@ -139,7 +139,7 @@ export class SiteEvaluator {
       absenceAssessment(this.#absent, Object.keys(guards).length > 0),
     ].filter((each) => each !== undefined);
     const worst = byUrgency.flatMap((state) => assessments.filter(({ State }) => State === state))[0];
-    // Without tasks, no node can connect.
+    // A proxy has a `reach` only while it does not reach the tasks. That is not its fault if there are no tasks.
     const excusesReach = worst?.Fault?.Kind === "tasks";
     const isServing = ({ state, reach }: ProxyState): boolean =>
       state === "serving" && (excusesReach || reach === undefined);
@@ -204,6 +204,7 @@ export class SiteEvaluator {
     const address = parseSignIn(this.protection.signInOf(claim.service, claim) ?? "");
     const signIn = address && routeFor(this.#allSites.get(address.name)?.claims ?? [], address.path);
     const assessments = signIn ? this.#serviceAssessments(signIn.service, []) : [];
+    // Only the lack of tasks counts here. The sign-in service's own route reports its other faults.
     const { State, Fault } = assessments.find((each) => each !== undefined) ?? {};
     if (Fault?.Kind !== "tasks") return undefined;
     const reason = `its sign-in service ${signIn?.service.name} is not running`;
@@ -212,6 +213,7 @@ export class SiteEvaluator {
 
   /** Whether a task is on its first try, and nothing holds it up. */
   #isStarting(service: Service): boolean {
+    // The task waits for something, follows a failed one, or is unhealthy or cannot be probed.
     const isHeldUp = ({ wait, restart, status }: Task) => wait || restart?.backoffMs || status?.container?.health;
     const isOnItsWay = (task: Task): boolean => {
       if (!isActive(task) || stateOf(task) >= TaskState.RUNNING || isHeldUp(task)) return false;

@@ -61,6 +61,7 @@ export const serviceDataKinds = {
       "Replicas on several nodes write to a volume or bind mount, so each node has different files. Or a part of a mounted directory is on another node.",
     find({ service, spec }: Subject, { view }: Rows) {
       const shared = sharedDataOf(spec, service.id);
+      // With the data policy `prefer`, the user has accepted that each node has its own files, as for a cache.
       if (hasChosenPrefer(spec, view.cluster)) return undefined;
       if (shared.length === 0) return splitTreeReports(view, { service, spec });
       return shared.flatMap((data): ProblemReport | readonly [] => {
@@ -127,6 +128,7 @@ export const splitVolumeKinds = {
       const services = Services.flatMap((name) => [...view.table("service").by("name", nameKey(name))]);
       if (services.every((service) => hasChosenPrefer(specOf(view, service), view.cluster))) return undefined;
       const written = services.flatMap(({ id }) => nodesWriting(view, id, Name));
+      // The copies that replicas have left on existing nodes, apart from those that a task is still writing.
       const left = copiesOf(row)
         .filter(({ nodeId, causes }) => causes.includes("replica") && view.table("node").get(nodeId))
         .filter(({ nodeId, name }) => name !== Name || !written.includes(nodeId))
@@ -140,6 +142,7 @@ export const splitVolumeKinds = {
         isBindDirectory(Name) && !view.table("volume").get(Name)
           ? `look for the files in ${Name} on ${copy.hostname}`
           : copyRemedy(Name, copy, "to get the files of a copy");
+      // For a bind mount, the first service that writes it. If that has one replica, the task runs without the files.
       const [only] = services.filter(
         (service) => isBindDirectory(Name) && nodesWriting(view, service.id, Name).length > 0,
       );
@@ -191,6 +194,7 @@ function successorReport(view: View, orphan: Service): ProblemReport | undefined
   };
 }
 
+/** Reports a mounted directory whose parts are on other nodes, as when `/srv` is on h1, and `/srv/db` on h2. */
 function splitTreeReports(view: View, { service, spec }: Subject): readonly ProblemReport[] {
   const user = dataUserForSpec(view, { serviceId: service.id, slot: 1 }, spec);
   return treeMountsOf(view, user).flatMap((mount): ProblemReport | readonly [] => {

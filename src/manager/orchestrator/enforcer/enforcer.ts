@@ -67,10 +67,12 @@ function enforce(tx: Transaction, nodeId: string, now: WallTime): number {
   const node = tx.table("node").get(nodeId);
   if (node === undefined) return 1;
   const placed = [...tx.table("task").by("node", nodeId)].flatMap((task) => {
+    // Only the tasks of services are checked.
     if (task.serviceId === "") return [];
     const isInOverlay = [...tx.table("address").by("owner", task.id)].length > 0;
     const taskSpec = taskSpecOf(tx, task);
     const current = currentSpecFor(tx, task);
+    // The task's volume has yet to move away from this node, which is its *home*.
     const waitsForMove = volumesToMove(tx, current ?? taskSpec, task)[0]?.home === nodeId;
     return [{ task, taskSpec, current, isInOverlay, waitsForMove }];
   });

@@ -10,6 +10,7 @@ export function recordAfterReplacement(task: Task): RestartRecord {
   return {
     starts: task.restart?.starts ?? [],
     backoffMs: task.restart?.backoffMs ?? 0,
+    // A task with the desired state READY has not started yet, so its restart delay passes to the replacement.
     notBefore: task.desiredState === TaskState.READY ? task.restart?.notBefore : undefined,
     replaces: task.id,
     runningSince: undefined,

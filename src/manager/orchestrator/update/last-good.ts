@@ -38,6 +38,7 @@ export function markRunning(context: ServiceContext, slots: readonly SlotProgres
   const runsEverywhere = tasks.length > 0 && tasks.every((task) => isRunning(task) && !isTaskDirty(context, task));
   if (old === undefined && !runsEverywhere) return { step: [] };
   const { monitorMs } = effectiveUpdateConfig(spec, false);
+  // Each task must first run for the update's monitor time, and for at least `recoveredMs` if it was restarted.
   const leftMs = (task: Task): number =>
     Math.max(monitorMs, task.restart?.backoffMs ? recoveredMs : 0) - context.ageMs(task, statusAtMs(task));
   const requeueAfterMs = (old ? [old] : tasks).reduce((most, task) => Math.max(most, leftMs(task)), 0);

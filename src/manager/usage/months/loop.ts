@@ -144,6 +144,7 @@ export class MonthlyTotals extends LeaderLoop<MonthModules> {
     ]);
     return open.map((number, at) => {
       const stacks = sums.get(number) ?? new Map();
+      // Disk space can only be measured now, so it counts for today alone.
       if (number === today) for (const [stack, space] of spaces) stacks.set(stack, { ...stacks.get(stack), ...space });
       for (const stack of stacks.keys()) if (this.#isErased(stack, beganMs, store)) stacks.delete(stack);
       const isFinal = nowMs >= (number + 1) * dayMs + settleMs;

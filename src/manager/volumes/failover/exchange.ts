@@ -48,6 +48,7 @@ export class Exchange {
       last = await this.#exchange(last, signal);
       if (last) {
         [this.#report, this.#heardMs] = [last, clock.monotonic()];
+        // The host is not shutting down, so its tasks may write again, and no standby has their last writes.
         if (last.shutdown === Shutdown.NONE) this.saved.clear();
         onReport();
       }
@@ -67,6 +68,7 @@ export class Exchange {
     if (confirmed.status === "rejected" || node === undefined) return undefined;
     const value = orderFor(store, node.id, last, ({ key }) => this.saved.has(key));
     const answer = await calls.call(node, { $case: "lease", value }, { withinMs: answerMs, signal });
+    // An answer with a `kind` only says why the node did not respond.
     return "kind" in answer ? undefined : answer;
   }
 }

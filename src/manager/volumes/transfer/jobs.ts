@@ -119,6 +119,7 @@ export class TransferJobs {
           signal,
         },
       );
+      // An answer with a `kind` says why the node has reported no outcome, so the step may still be running there.
       mayRun = "kind" in answer;
       if ("kind" in answer) throw unansweredError(answer, this.nameOf(nodeId));
       const { outcome } = answer;
@@ -127,11 +128,12 @@ export class TransferJobs {
       throw errorOf(outcome.value, this.nameOf(nodeId));
     } finally {
       this.#jobs.delete(jobId);
+      // The empty order cancels the step.
       if (mayRun) calls.send(nodeId, { $case: "transfer", value: { ...emptyOrder, jobId } });
     }
   }
 
-  /** Serves the pipe that a node opens for a job (T3). */
+  /** Serves the *pipe*, a stream of bytes between a node and the leader, that the node opens for a job (T3). */
   attach(nodeId: string, jobId: string, fromNode: Bytes): Bytes {
     const job = this.#jobs.get(jobId);
     if (job?.nodeId !== nodeId || !job.pipe)

@@ -14,6 +14,7 @@ interface Container {
 export async function createStandIns(engine: Client): Promise<void> {
   const networks = await engine.get<readonly Network[]>("/networks");
   const bridges = networks.filter(({ Labels }) => Labels?.["skep.network"]);
+  // A standalone container that was moved to one of Skep's networks. `NetworkMode` still names its original network.
   const isOnBridge = ({ Labels, NetworkSettings }: Container): boolean =>
     !Labels?.["com.docker.swarm.task.id"] && bridges.some(({ Name }) => NetworkSettings?.Networks?.[Name]);
   const containers = await engine.get<readonly Container[]>("/containers/json", { query: { all: true } });

@@ -18,6 +18,7 @@ export interface PoolNeeds {
 /** The largest free block of the first range that has room. Docker fills a pool upwards, so the highest block wins. */
 export function choosePool({ preferred, taken, networkCount, subnetPrefix }: PoolNeeds): string | undefined {
   const used = taken.flatMap((text) => parseSubnet(text) ?? []).filter(({ prefix }) => prefix >= routePrefixMin);
+  // The longest prefix that still has a subnet for each network: 64 subnets of /24 need a /18.
   const prefixMax = subnetPrefix - Math.ceil(Math.log2(networkCount + spareNetworks));
   for (const range of [...preferred, ...privateRanges]) {
     const block = largestFree(range, used, prefixMax);
@@ -31,6 +32,7 @@ function largestFree(block: Subnet, used: readonly Subnet[], prefixMax: number):
   const inside = used.filter((subnet) => subnetsOverlap(subnet, block));
   if (inside.length === 0) return block;
   if (inside.some(({ prefix }) => prefix <= block.prefix)) return undefined;
+  // The block is partly used, so both halves are searched. The lower half wins only with a larger free block.
   const lower = { first: block.first, prefix: block.prefix + 1 };
   const high = largestFree({ ...lower, first: lower.first + subnetSize(lower) }, inside, prefixMax);
   return largestFree(lower, inside, high ? high.prefix - 1 : prefixMax) ?? high;

@@ -46,7 +46,10 @@ export interface Segment extends Origin {
   readonly loss?: Loss | undefined;
 }
 
-/** A gap that is stored before its lines can go. It ends with its copy, or has only a start so far and is empty. */
+/**
+ * Whether a gap is provisional, which means stored before its lines can be lost. Either it lasts until a queued log is
+ * copied, or it has only a start so far.
+ */
 export const isOpen = ({ loss, fromMs, toMs }: Segment): boolean => loss === "queued" || toMs < fromMs;
 
 export function nameOf({ number, serviceId, source, taskId, slot, fromMs, toMs, lines, bytes, loss }: Segment): string {

@@ -25,6 +25,7 @@ export async function publisherOf(
 
 /** Reads `/proc/PID/net/route`, which has addresses as hexadecimal numbers in the processor's byte order. */
 export function defaultGatewayIn(routes: string, isLittleEndian: boolean): string | undefined {
+  // The default route has the destination and the mask 00000000. Its third column is the gateway, such as `010011AC`.
   const [, hex] = /^\S+\t0{8}\t([0-9A-F]{8})\t(?:\S+\t){4}0{8}\t/m.exec(routes) ?? [];
   const bytes = hex?.match(/../g)?.map((byte) => Number.parseInt(byte, 16));
   return (isLittleEndian ? bytes?.reverse() : bytes)?.join(".");

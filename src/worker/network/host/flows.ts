@@ -41,6 +41,7 @@ export async function endLeftoverFlows({ balancer: { rules }, firewall, hostPort
 
 /** Lists the flows only when it must, because the kernel then walks all connections of the host. */
 async function endInBalancer(from: Frontends | undefined, to: Frontends, made: Promise<unknown>): Promise<void> {
+  // Without `from`, all rules are new. Otherwise only an address that loses a task can have stale flows.
   if (from && !(await mayHaveFlows(losingAddresses(from, to), made))) return;
   await made;
   const flows = await endFlows((all) => staleInBalancer(all, to), inBalancer);

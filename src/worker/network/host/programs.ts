@@ -21,7 +21,7 @@ export async function output(batch: Batch): Promise<string> {
   const { code, stdout, stderr } = await execute(batch);
   if (code === 0) return stdout;
   if (code > 0 && batch.mayFail) return "";
-  // A program that crashes or is missing has another code than 1.
+  // The listing has failed. If `exists` exits with 1, the object to list is absent. A crash would give another code.
   if (code > 0 && batch.exists && (await execute(batch.exists)).code === 1) return "";
   throw new SwarmError("Unknown", `${batch.command.join(" ")}: ${firstLine(stderr)}`);
 }
@@ -49,6 +49,7 @@ async function run({ command, input = "" }: Batch, after?: Promise<unknown>): Pr
   }
   const options = { timeoutMs: commandMs, input: after ? delayed() : input };
   const { code, stdout, stderr, fault } = await runProgram(command, options);
+  // A `fault` says why the program did not run to its end. For a killed one, its own last words come first.
   const reason = fault?.kind === "killed" ? stderr || fault.text : (fault?.text ?? stderr);
   return { code, stdout, stderr: reason || (code === 0 ? "" : `exit code ${code}`) };
 }

@@ -51,6 +51,7 @@ export class WireGuard {
   }
 
   async read(host: Pick<TunnelListings, "links" | "filter">): Promise<Tunnel | undefined> {
+    // The host's devices and firewall rules show nothing of a tunnel, so no further program needs to run.
     if (!hasTraces(host)) return undefined;
     const [rules, dump, routing] = await Promise.all([
       output(listRules),
@@ -61,7 +62,7 @@ export class WireGuard {
     return tunnelOf({ ...host, rules, dump, routing, mtuRoutes }, this.#keys?.public ?? "");
   }
 
-  /** Adds the tunnel's commands to the other commands. The tunnel comes before its ports, and goes after them. */
+  /** Adds the tunnel's commands. It is set up before the VXLAN devices that use it, and removed after them. */
   around(others: Plan, changes: readonly Change[]): Plan {
     const change = changes.find((each) => each.kind === "tunnel");
     if (!change) return others;
@@ -73,10 +74,12 @@ export class WireGuard {
 
 /** Rejects if there is no device, and no way to make one. */
 async function wayToAdd(exists: boolean): Promise<Batch | undefined> {
+  // Without a device, creating one tests the kernel. An existing device shows whether the kernel has made it.
   const tried = exists ? undefined : await execute(addDevice);
   if (tried?.code === 0) await execute(removeDevice);
   if (tried ? tried.code === 0 : await isInKernel()) return addDevice;
   if ((await findPrograms("wireguard-go")).length > 0) return startUserspaceDevice;
+  // Another program has made the device. Skep can use it, but could not create it again.
   if (!tried) return undefined;
   throw new Error(
     `the kernel cannot create a WireGuard device, and wireguard-go is not installed: ${firstLine(tried.stderr)}`,

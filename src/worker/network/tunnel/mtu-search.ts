@@ -31,6 +31,7 @@ export async function searchMtus<Target extends { readonly mtu: number }>(
     const answers = await sendProbes(probes.map(({ target, size }) => ({ ...target, mtu: size - vxlanBytes })));
     passed.clear();
     for (const [at, { target, size }] of probes.entries()) if (answers[at] === "all") passed.set(target, size);
+    // Sizes ascend, so `passed` has each target's largest. A target whose full size has passed needs no smaller MTU.
     for (const [target, size] of passed) if (size === target.mtu + vxlanBytes) passed.delete(target);
     open = [...passed.keys()];
   }

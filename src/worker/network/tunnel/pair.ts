@@ -70,16 +70,20 @@ export function nextPair(before: Pair | undefined, own: Peer, peer: Peer, eviden
   if (state === "plain" && allowsPrivate && evidence.plainPath !== "lost")
     return { state: evidence.plainPath === "answers" ? "private" : state, addresses };
   if (evidence.handshakeAt !== undefined) {
+    // The peer answered at its own private address, so the two share a private network.
     const isNear = isLocal && evidence.handshakeAt === peer.host;
     if (isNear && allowsPrivate) return { state: "private", addresses };
     return { state: "encrypted", addresses, ...(isNear && { isForced: true }) };
   }
+  // There is no handshake, and the setting forbids a fallback. Only traffic that ran before the setting changed keeps
+  // its path for a while, if a tunnel is possible. Any other frames wait for the tunnel.
   if (mustEncrypt(own, peer)) {
     // A pair that has moved to other addresses has no running traffic there.
     const isRunning = evidence.isSwitching && hasSameAddresses;
     const maySwitch = isRunning && own.key && peer.key && peer.isUp;
     return { state: maySwitch ? state : "new", addresses };
   }
+  // A new pair falls back to unencrypted frames once its time is up, or at once if a node has no WireGuard key.
   const expectsNoHandshake = evidence.isOverdue || !own.key || !peer.key;
   const fallsBack = state === "new" && expectsNoHandshake && mayBePlain(own, peer);
   return { state: fallsBack ? "plain" : state, addresses };
@@ -99,6 +103,7 @@ export function fixedStateOf(own: Peer, peer: Peer): "plain" | "private" | undef
   const isPublic = ({ host }: Peer): boolean => !isPrivateAddress(host) && !isInnerAddress(host);
   if (!mayShareNetwork(own, peer)) {
     const areBothPublic = isPublic(own) && isPublic(peer);
+    // Even with encryption off, a node without a public address may be reachable only through the tunnel.
     return encryption === "off" && areBothPublic ? "plain" : undefined;
   }
   // An exposed node uses a public address or NAT, so only a handshake can show that the two share a private network.

@@ -47,6 +47,7 @@ export async function flushAll<T>(
 
 async function flushGroup(device: number, path: string): Promise<boolean> {
   const count = () => gathering.get(device)?.count ?? 0;
+  // Other callers join the group during this pause, and while the device's previous flush is still running.
   await sleep(gatherMs);
   const isLarge = count() > singleFlushesMax;
   if (isLarge) await running.get(device);

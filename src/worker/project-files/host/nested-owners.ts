@@ -37,6 +37,7 @@ export async function settleNestedOwners(
   );
   for (const [at, winner] of ranked.entries()) {
     await using tree = new Tree(path, winner.owner, () => createdMode);
+    // The files of `path` for which no directory with a higher rank competes.
     const won = [...own.files].filter((file) => ranked.find(({ files }) => files.has(file)) === winner);
     // A new file gets the owner of its directory, so a loser can own files that its own sync never had.
     for (const loser of ranked.slice(at + 1).filter((each) => !isSameOwner(each.owner, winner.owner)))
@@ -50,6 +51,7 @@ async function readAll(records: PathRecords<SyncRecord>, paths: readonly string[
   const found: Synced[] = [];
   for (const path of paths) {
     const record = await records.read(path);
+    // Another birth time means that the record is about an earlier directory at this path.
     if (!record?.owner || !isRanked(record.owner) || record.birth !== (await birthOf(path))) continue;
     found.push({
       path,

@@ -11,7 +11,10 @@ import type { NewCopy } from "./new-copy.ts";
 /** The CLI repacks an image whose packs have twice the size of its files. */
 const packBytesMax = 2 * sentBytesMax;
 
-/** `others`: the complete packed copies. Resolves with the names that it has written. */
+/**
+ * A *pack* is an image layer with the content of many files, and the *index* says where each file lies. `others`: the
+ * node's complete downloads of this kind, whose layers are reused. Resolves with the names that it has written.
+ */
 export async function keepPacks(
   image: IndexedImage,
   copy: NewCopy,
@@ -39,5 +42,6 @@ export async function keepPacks(
   return [...image.indexes, ...packs.keys(), layersName];
 }
 
+/** The size that a pack needs to hold these files. */
 const endOf = (files: readonly IndexedFile[]): number =>
   files.reduce((end, { offset, size }) => Math.max(end, offset + size), 0);

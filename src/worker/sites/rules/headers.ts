@@ -15,6 +15,8 @@ export function headerPart({ sites, rules }: RuledSites): RulePart {
     return typeof parsed === "string" ? [] : parsed.map((header) => ({ serviceId, ...header }));
   });
   if (all.length === 0) return {};
+  // The map has a line `SERVICE:HEADER VALUE` for each header. The value `-`, of length 1, removes the header. Base64
+  // is always longer, so services that treat a header alike share one rule.
   const response = all.map(({ name, value }) => {
     const entry = `var(txn.service),concat(:${name}),map_str(headers.map)`;
     return value === ""
@@ -23,6 +25,7 @@ export function headerPart({ sites, rules }: RuledSites): RulePart {
   });
   const lines = all.map(({ serviceId, name, value }) => `${serviceId}:${name} ${btoa(value) || "-"}`);
   const policies = new Map(all.flatMap(({ serviceId, name, value }) => (name === hsts ? [[serviceId, value]] : [])));
+  // The map also has a line `SITE VALUE` for `siteRule`, with the first HSTS header among the site's services.
   const ofSites = sites.flatMap(({ name, routes }) => {
     const policy = routes.map(({ serviceId }) => policies.get(serviceId)).find(Boolean);
     return policy ? `${name} ${btoa(policy)}` : [];

@@ -101,6 +101,7 @@ export class Guard {
   ask({ stored, users, order }: GuardRequest): GuardReply {
     const nowMs = this.#host.nowMs();
     this.#holds ??= stored.map((hold) => expired(hold, nowMs));
+    // An *order* is the leader's list of leases. It counts only if it answers this guard's last report.
     if (order && order.nonce === this.#nonce?.text) this.#apply(order, this.#nonce.atMs);
     if (order) this.#nonce = { text: this.#host.newId(), atMs: nowMs };
     for (const hold of this.#holds) hold.containerIds = users[hold.id] ?? [];
@@ -133,6 +134,7 @@ export class Guard {
 
   /** Takes a datagram from anybody. Only the home, the witness and the managers know a lease's key. */
   receive(datagram: string, from: string): void {
+    // A lease's holder sends `ask KEY GUARD TIME running|frozen`, and its witness replies with `renew KEY GUARD TIME`.
     const [kind, key = "", askerId, askedText, state] = datagram.split(" ");
     const nowMs = this.#host.nowMs();
     const witnessed = this.#witnessed.get(key);

@@ -16,7 +16,7 @@ const heldAtEachEnd = 4;
 /** Data that shrinks more slowly than this counts as cleaned up. */
 const shrinkingMs = 3_600_000;
 
-/** The regular files of one member. */
+/** The regular files of one *member*, which is one of the volumes in a snapshot. */
 export interface Contents {
   readonly bytes: number;
   readonly files: number;
@@ -58,6 +58,7 @@ export function afterMeasurement(
   });
   const lost = pairs.filter(({ before, now }) => isSuddenLoss(before, now)).map(({ id }) => id);
   const isShrinking = pairs.some(({ before, now }) => now.bytes < 0.9 * before.bytes);
+  // The data is shrinking, which may be the start of a loss. So the anchor stays for up to an hour.
   if (lost.length === 0 && isShrinking && timeMs - (anchor?.timeMs ?? 0) < shrinkingMs) return { snapshots, lost };
   const hold = lost.length > 0 ? { heldUntilMs: timeMs + heldMs } : {};
   const changed = snapshots.map((each) => {

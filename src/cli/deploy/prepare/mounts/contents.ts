@@ -83,6 +83,7 @@ export class ContentsReader {
     const own = (contents.outdated ?? []).flatMap(({ name, isOwn }) =>
       isOwn ? { path: join(path.path, name), except: [] } : [],
     );
+    // `Having` counts the nodes with files of their own at the path, and `Unknown` those that did not respond.
     if (own.length === 0 || found.some(({ Having, Unknown }) => Having + Unknown > 0)) return contents;
     return this.#read(state, plan, [...this.#untrackedPaths, ...own]);
   }
@@ -96,6 +97,7 @@ export class ContentsReader {
     await packer.scan(selection.entries);
     // The image with the files that the last deploy sent. Without one, this is the path's first upload.
     const present = presentImageOf(path) ?? (kind === "synced" ? await this.#withheldVersion(state) : undefined);
+    // The path is missing in this checkout, so the mount keeps its image.
     if (present && localKindOf(path.path) === undefined) {
       selection.checkPlaceholders(undefined, undefined, path.shown);
       return { image: present, notes: [absentNote] };
@@ -104,6 +106,7 @@ export class ContentsReader {
     const own = await selection.mergedWith(undefined);
     const leftBehind = shownNames(path, own.leftBehind);
     const placeholders = present ? [] : selection.checkPlaceholders([], undefined, path.shown);
+    // A writable directory with nothing to send needs no image.
     if (kind !== "copy" && !present && selection.entries.size === 0) return { leftBehind };
     if (!present) {
       if (kind === "copy") requireNoFrozenFiles(state, selection);
@@ -119,6 +122,7 @@ export class ContentsReader {
       downloaded && path.present?.Type !== "image"
         ? { ...downloaded, senders: downloaded.senders ?? new Map() }
         : downloaded;
+    // The old files cannot be downloaded, and this checkout has no new ones, so the mount keeps its image.
     if (!previous && !selection.git && selection.entries.size === 0) return { image: present, leftBehind };
     // Docker Compose leaves an empty directory in place of a missing file.
     if (state.local === "nothing" && previous?.entries.get("")?.type === "file")
@@ -165,6 +169,7 @@ export class ContentsReader {
         path,
         `another stack writes there, and Git does not track it. Deploy from another directory, or add --send-untracked ${shellQuote(path.shown)} to copy that data`,
       );
+    // A single file, or a read-only directory without live data, is sent whether or not Git tracks its files.
     const sendsAll = local === "file" || (isReadOnly && !isLive);
     const inner = isReadOnly ? mountsInside(path) : [];
     return new Selection(
@@ -238,6 +243,8 @@ export class ContentsReader {
 function requireNoFrozenFiles(state: PathState, { git, entries }: Selection): void {
   const { path, found, local } = state;
   const isOnServer = state.isOnNode || (local === "file" && found.some(({ Having }) => Having > 0));
+  // Only an automatic deploy (`isAuto`), or one that replaces a plain bind mount (`isBound`), is refused, and only if
+  // the user has not asked to send these files.
   if (!git || !isOnServer || state.isRequested || state.isPreview || !(state.isAuto || path.isBound)) return;
   const names = [...entries].flatMap(([name, { type }]) => (type === "directory" || git.tracked.has(name) ? [] : name));
   if (names.length === 0) return;

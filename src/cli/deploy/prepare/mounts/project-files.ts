@@ -153,6 +153,7 @@ export class ProjectFiles {
     return this.#all.flatMap(({ plan, contents, state }) => {
       const { path, shown } = state.path;
       const services = state.path.services.map(({ name }) => name);
+      // A plain bind mount gets none of a local directory's files, unless the deploy runs in that very directory.
       const isUnsent =
         plan.kind === "bind" ? state.local === "directory" && !state.isOnNode : contents?.leftBehind?.length;
       if (isUnsent && withheld.includes(path)) return { path, shown, services, changed: [] };
@@ -166,7 +167,7 @@ export class ProjectFiles {
     });
   }
 
-  /** The directories with live data that the user's paths do not cover. */
+  /** The directories below the `--send-untracked` paths that are not sent, because tasks keep live data in them. */
   get #withheld(): readonly string[] {
     return this.#untrackedPaths.flatMap(({ except }) => except);
   }
@@ -183,6 +184,7 @@ export class ProjectFiles {
     if (plan.kind !== "bind" || local !== "file") return false;
     const mounts = this.#options.members.flatMap(({ Spec }) => mountsOf(Spec));
     const isInUse = mounts.some(({ Source, BindOptions }) => Source === plan.source && BindOptions?.CreateMountpoint);
+    // `Having` counts the nodes that have the file.
     if (path.isWritten) return found.every(({ Having }) => Having === 0);
     return plan.isLeftBehind === true || !isInUse;
   }
