@@ -27,6 +27,7 @@ export async function withChangeLog(
   view: View | undefined,
   handle: () => HandlerResult | Promise<HandlerResult>,
 ): Promise<HandlerResult> {
+  // An action without a log text, such as a plain read, is not logged.
   if (actions[action] === undefined) return handle();
   const before = view && objectState(view, object, input);
   const answer = await handle();

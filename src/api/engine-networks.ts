@@ -77,6 +77,7 @@ export function asSwarmNetwork(bridge: Network): Network {
     const { [nodeLocalLabel]: _, ...labels } = bridge.Labels ?? {};
     return { ...bridge, Name: withoutIdSuffix(bridge.Name, id), Id: id, Scope: "swarm", Labels: labels };
   }
+  // The name of the bridge's interface ends with the network's VXLAN ID.
   const vxlanId = bridge.Options?.[bridgeOption]?.replace(/^\D+/, "") ?? "";
   const configs = bridge.IPAM.Config ?? [];
   return {

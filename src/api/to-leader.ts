@@ -73,7 +73,7 @@ export async function callLeader(call: Call, route: LeaderRoute): Promise<Handle
   let failure: FailedAttempt | undefined;
   for (;;) {
     const reached = known ?? (await nextLeader(call, failure, deadlineMs));
-    // A credential may have ended during the wait. Another leader checks that when the request arrives.
+    // `rightsOf` throws if the credential was revoked or expired during the wait. A remote leader checks that itself.
     if (known === undefined && reached?.at === "here") rightsOf(call.request.caller, reached.control.view, clock.now());
     known = undefined;
     if (reached === undefined) return answerWithoutLeader(call, route, failure);

@@ -38,6 +38,7 @@ export function storedRepository(stack: string, name: string): string {
     (part) =>
       part
         .toLowerCase()
+        // A repository name allows only `.`, `_`, `__` and dashes as separators, and none at either end of a part.
         .replace(/[^a-z0-9]+/g, (run) => (/^(?:\.|__?|-+)$/.test(run) ? run : "-"))
         .replace(/^[^a-z0-9]+|[^a-z0-9]+$/g, "") || "image",
   );

@@ -69,7 +69,7 @@ export interface SshTarget {
   readonly host: string;
   readonly user?: string;
   readonly port?: number;
-  /** Set for a host that the user did not name: the host that the user did name. */
+  /** Set for a host that Skep has discovered: the host that the user named instead, or "here" for this machine. */
   readonly beside?: SshTarget | "here";
   /** With `beside`: another name that the user's ssh configuration may have for the host. */
   readonly alias?: string;

@@ -238,6 +238,7 @@ export class Manager {
    */
   dataHold(): ReturnType<typeof dataHoldOf> {
     const isStarting = this.#modules.clock.monotonic() - this.#startedMs < claimWaitMs;
+    // The check is part of the leading work. Until that runs, it counts as pending for `claimWaitMs` after the start.
     const isPending = this.#leaderRuntime?.claimCheck.isPending ?? isStarting;
     return dataHoldOf(this.store, isPending && this.membership.voters.length <= 1);
   }

@@ -31,16 +31,17 @@ export function parseLock(text: string): Lock | undefined {
   return { hostname, pid: countOf(json, "pid"), isExclusive: fieldOf(json, "exclusive") === true };
 }
 
-/** An undefined lock could not be read. */
+/** Whether the lock may belong to a restic that the reboot interrupted. A lock that could not be read is undefined. */
 export function mayBeInterrupted(lock: Lock | undefined, { hostname, pids }: LockOwner): boolean {
   return lock === undefined || (lock.hostname === hostname && pids.has(lock.pid));
 }
 
-/** Undefined: there is nothing to remove, or no safe way to do it. */
+/** `isolated` runs `unlock` in a new PID namespace. Undefined: there is nothing to remove, or no safe way to do it. */
 export function unlockMethod(locks: readonly (Lock | undefined)[], owner: LockOwner): "plain" | "isolated" | undefined {
   const own = locks.filter((lock) => lock === undefined || lock.hostname === owner.hostname);
   const dead = own.flatMap((lock) => (lock && mayBeInterrupted(lock, owner) ? lock : []));
   if (dead.length === 0) return undefined;
+  // The programs that have got the PIDs of the dead locks since the boot.
   const successors = dead.flatMap(({ pid }) => owner.pids.get(pid) ?? []);
   if (successors.length === 0) return "plain";
   // A new restic with the same PID may have taken this lock itself.

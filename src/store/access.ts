@@ -6,14 +6,17 @@ import { confinementOfSpec } from "../model/index.ts";
 import { withPreviews } from "./previews.ts";
 import type { View } from "./view.ts";
 
-/** The mounts to check. A grant that the deployer got since its last change counts at once. Undefined: none. */
+/** The mounts of this spec to check, or undefined if none. A grant that the deployer got later counts at once. */
 export function confinementOf(view: View, serviceId: string, spec: ServiceSpec): Confinement | undefined {
   const whole = serviceConfinement(view, serviceId);
   const grants = view.table("credential").get(whole?.credentialId ?? "")?.rights?.grants;
   return whole && confinementOfSpec(withPreviews(view, whole), spec, grants);
 }
 
-/** The mark of a service, with the stacks that its deployer got since. Undefined: no deployer has changed it. */
+/**
+ * The service's *confinement*: its deployer's credential and stacks, and the mounts to check. Stacks that the deployer
+ * has been granted since are added. Undefined: no deployer has changed the service.
+ */
 export function serviceConfinement(view: View, serviceId: string): Confinement | undefined {
   const stored = view.table("service").get(serviceId)?.confinement;
   if (stored === undefined || stored.stacks.length === 0) return stored;

@@ -22,7 +22,7 @@ import type { SwarmEvent } from "./swarm.ts";
 
 /** The engine must refuse or begin within this time, because the headers of a stream are sent at once. */
 const engineLimitMs = 1_000;
-/** When the swarm's events have ended, earlier ones are still sent for this long. */
+/** When the swarm's events have ended, the stream stays open this long to send the events that it has read. */
 const tailMs = 200;
 
 const filterKeys = [
@@ -58,6 +58,7 @@ export async function swarmEventStream(call: Call): Promise<HandlerResult> {
   // A manager's own store has every change, whichever manager leads. So clients need not connect again when the leader
   // changes.
   const control = relayed ? undefined : (node.localControl() ?? node.control());
+  // Only a manager has a quorum status, so this is a manager whose store has not caught up yet.
   if (!relayed && !control && node.quorum()) endOnceCaughtUp(node, end, signal);
   const reading = AbortSignal.any([signal, over.signal]);
   // The swarm's events, as lines. `lines` below are the engine's.
@@ -65,6 +66,7 @@ export async function swarmEventStream(call: Call): Promise<HandlerResult> {
   endAt(clock, period.until, over, end, signal);
   const lines = engine && withSwarmNetworkEvents(byLine(engine.body), filters, shared.aliases);
   const sources = [
+    // A caller without the right to see the host's details gets the engine's events redacted.
     ...(lines ? [seesHost(call.rights) ? lines : publicEngineEvents(lines)] : []),
     ...(ours ? [abortOnEnd(ours, clock, over.signal, end)] : []),
     ...(relayed?.body.kind === "stream" ? [abortOnEnd(byLine(relayed.body.stream), clock, over.signal, end)] : []),

@@ -102,7 +102,8 @@ export class LimitedSwarm {
   async *#ownEvents(events: AsyncIterable<SwarmEvent>): AsyncGenerator<SwarmEvent, void, void> {
     for await (const event of events) {
       const { type, action, id, stack, attributes } = event;
-      // A node's row also changes with the ports and networks of any stack.
+      // A node is also updated when the ports or networks of any stack change. Such an event has no attribute but the
+      // node's name, and is left out.
       const isOfHost = type === "node" && (action !== "update" || Object.keys(attributes).length > 1);
       if (isOfHost || this.#sight.hasStack(stack) || (type === "volume" && this.#sight.hasVolume(id))) yield event;
     }

@@ -13,6 +13,10 @@ import {
 import { changing, each, fields, hide, keep, only, type Rule, text, words } from "./json-rules.ts";
 import { containerImage, imageEvent, listedContainerImage, listedImage } from "./stored-images.ts";
 
+/**
+ * Each constant is a rule that rewrites JSON. `only` keeps the listed fields and drops all others, `changing` rewrites
+ * the given fields and keeps all others, and `fields` chooses a rule for each field by its name.
+ */
 const options = fields(() => hide);
 const networkOptions = fields((name) => (isPublicNetworkOption(name) ? keep : hide));
 const command = words(redactCommand);

@@ -91,6 +91,7 @@ async function inspect(call: Call): Promise<HandlerResult> {
   }
   const { id, bridge } = await findOwner(call);
   if (id === undefined) return passToEngine;
+  // The network belongs to the swarm, but the client has asked for another scope, such as `local`.
   if (scope !== "") throw new SwarmError("NotFound", `network ${call.id} not found`);
   return isManager(call) || bridge === undefined
     ? inspectAtLeader(call, id, isVerbose)
@@ -129,13 +130,14 @@ async function create(call: Call): Promise<HandlerResult> {
         "creating a local network needs the role admin: use the overlay driver",
         "needs-role-admin",
       );
+    // A legacy plugin's driver may have global scope, which shows only once the engine has created the network.
     const mayBeGlobal = !configOnly && isInSwarm(call) && (await mayBeLegacyPlugin(call, driver));
     return mayBeGlobal ? createUnlessGlobal(call, driver) : passToEngine;
   }
   if (isOverlay && scope === "local") {
     throw new SwarmError("PermissionDenied", "cannot downgrade network scope for overlay networks");
   }
-  // Only this call has that status in Docker.
+  // Docker responds with 403 here, unlike in the other calls that need a manager.
   if (!isManager(call)) throw new SwarmError("PermissionDenied", notInSwarm);
   await refuseLegacyPlugin(call, driver);
   const taken = await engineNetwork(call, name).catch(() => undefined);

@@ -87,7 +87,10 @@ function matches(view: View, task: Task, filters: Filters): boolean {
   );
 }
 
-/** The Docker CLI counts these tasks, and would call a service with as many canaries as replicas converged. */
+/**
+ * Whether a task passes `_up-to-date`. Canaries do not: the Docker CLI counts these tasks, and would report an update
+ * as finished once it has as many canaries as replicas.
+ */
 function isUpdatedReplica(view: View, task: Task): boolean {
   return isUpToDate(view, task) && roleOf(task) !== "canary";
 }

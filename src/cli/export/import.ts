@@ -43,6 +43,7 @@ export async function deployArchive(options: ImportOptions, given: DeployRequest
   if (!isFile) throw new CliError("--archive needs a regular file, which is verified before anything is changed");
   const archive = await VerifiedArchive.open(path).catch((error: unknown) => Promise.reject(fault(error)));
   const manifest = await readManifest(archive);
+  // The project is unpacked into a new directory below the current one, named after the stack.
   const directory = join(await realpath(resolve()), manifest.Name);
   await requireVacant(manifest, directory, options, context);
   await mkdir(directory, 0o700).catch((error: unknown) => {
@@ -90,13 +91,14 @@ async function requireVacant(
     );
 }
 
+/** An archive names a volume by its name, and a bind-mounted directory as `./PATH`, which becomes an absolute path. */
 const idOf = (target: string, directory: string): string =>
   target.startsWith("./") ? join(directory, target) : target;
 
 interface Source {
   readonly archive: VerifiedArchive;
   readonly manifest: Manifest;
-  /** New and empty. */
+  /** The new, empty directory into which the project is unpacked. */
   readonly directory: string;
   readonly fault: (error: unknown) => CliError;
 }
@@ -222,7 +224,7 @@ function imageIn(archive: VerifiedArchive, config: string, layers: readonly stri
   return { config, layers, open: async () => ({ digests: [config, ...layers], blob, close: async () => {} }) };
 }
 
-/** The archive's file must not send this machine's files or variables to the swarm. */
+/** Hides the environment and all files outside `directory`, so that the archive's Compose file cannot upload them. */
 function confined(io: Io, directory: string): Io {
   const openFile = async (path: string) => {
     if (!isWithin(await realpath(path), directory)) throw new Error("it is outside the archive");

@@ -14,6 +14,7 @@ import { covers, isIgnored } from "./patterns.ts";
 export async function requireCompleteCheckout(builds: Iterable<StackBuild>, io: Io): Promise<void> {
   const git = new Git(io);
   for (const build of builds) {
+    // Only a local directory can be checked. Any other context, such as a Git URL, is skipped.
     const text = isAbsolute(build.context) ? await missingContent(build, git, io) : undefined;
     if (text)
       throw new CliError(`cannot build ${build.key}: ${text}. If the image does not need it, add it to .dockerignore.`);
@@ -23,6 +24,7 @@ export async function requireCompleteCheckout(builds: Iterable<StackBuild>, io: 
 async function missingContent(build: StackBuild, git: Git, io: Io): Promise<string | undefined> {
   const { context, section } = build;
   const checkout = await git.inspect(context);
+  // These paths are relative to the build context, and "" is the context itself.
   const submodules = checkout?.emptySubmodules ?? [];
   const pointers = (await checkout?.lfsPointers()) ?? [];
   if (submodules.length + pointers.length === 0) return undefined;

@@ -12,7 +12,10 @@ export function isDeployed(convergence: Convergence | undefined): boolean {
   return convergence?.State === "converged" || (convergence?.State === "waiting" && convergence.Reason === "canaries");
 }
 
-/** What the service does now. A log gets no error here, because the deploy's last lines have it. */
+/**
+ * What the service does now. `live` is for a terminal, and `logged` for other output, such as a CI log. That gets no
+ * error here, because the deploy's last lines have it.
+ */
 export function progressLine(name: string, convergence: Convergence): ServiceLine {
   const { State, Reason, Update, Done, Total, Error, Activity } = convergence;
   const isDone = isDeployed(convergence);

@@ -12,9 +12,9 @@ import type { Senders } from "./untracked.ts";
 
 export interface Contents {
   readonly entries: Entries;
-  /** Undefined: it is not known which files are untracked. */
+  /** For each file that Git does not track, the checkout or CI job that has sent it. Undefined: that is not known. */
   readonly senders: Senders | undefined;
-  /** Whether the sender has looked for write permissions that were set although its umask gives them anyway. */
+  /** Whether the sender has told write permissions that a user has set with `chmod` from those of a lax umask. */
   readonly hasSetModes?: boolean;
 }
 
@@ -65,7 +65,7 @@ export async function unpack(config: Buffer, layer: Buffer): Promise<Contents> {
 }
 
 function tarOf(entries: Entries): Buffer {
-  // A directory's entries come straight after it.
+  // Sorting with the slash as the lowest character puts a directory's entries straight after it.
   const sorted = [...entries].map(([name, entry]) => ({ entry, name, key: name.replaceAll("/", "\0") }));
   const chunks: Buffer[] = [];
   for (const { name, entry } of sorted.sort((a, b) => (a.key < b.key ? -1 : 1))) {

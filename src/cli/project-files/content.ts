@@ -31,6 +31,7 @@ export class LocalFile {
   }
 
   get hash(): string {
+    // Reading all chunks computes the hash.
     if (this.#hash === undefined) for (const _ of this.chunks());
     return this.#hash ?? "";
   }
@@ -57,6 +58,7 @@ export class LocalFile {
         const buffer = scratch ?? Buffer.allocUnsafe(length);
         const chunk = buffer.subarray(0, readSync(fd, buffer, 0, length, at));
         if (chunk.length === 0) throw this.#changed();
+        // The whole file fits into one chunk, as any Git LFS pointer does.
         if (chunk.length === this.size) {
           this.isLfsPointer = isLfsPointer(chunk);
           found = hashOnce("sha256", chunk);

@@ -46,8 +46,9 @@ export interface SelectionOptions {
   readonly isReadOnly: boolean;
   readonly isCi: boolean;
   readonly isRequested: boolean;
+  /** The paths whose untracked files are sent. */
   readonly untrackedPaths: readonly UntrackedPath[];
-  /** Those of them that the user has named. */
+  /** Those of `untrackedPaths` that the user has named. */
   readonly namedPaths: readonly UntrackedPath[];
   /** The names that no task can see, because other mounts hide them. */
   readonly hidden: readonly string[];
@@ -63,7 +64,9 @@ export interface Selected extends Contents, MissingFiles {
   /** The checkout's files that the tasks do not get. */
   readonly leftBehind: readonly string[];
   readonly outdated: readonly Outdated[];
-  /** The entries whose write permissions are sent only with the next change. */
+  /**
+   * The entries whose new write permissions wait until some file changes, because alone they are not worth new tasks.
+   */
   readonly postponed?: readonly string[];
   /** The private keys that others can read until the next change. */
   readonly openKeys?: readonly string[];
@@ -89,7 +92,7 @@ export class Selection implements Checkout {
   readonly isRequested: boolean;
   readonly entries: Entries;
   readonly #options: SelectionOptions;
-  /** With their directories. */
+  /** The files that Git tracks, and the directories above them. */
   readonly #tracked: ReadonlySet<string>;
   readonly #skipped: readonly string[];
   /** The tracked files that only keep a data directory in Git. */
@@ -169,7 +172,7 @@ export class Selection implements Checkout {
     const keys = (this.#keys ??= this.#findKeys());
     const merged = await this.#merge(previous, shared, keys);
     if (given === undefined || had === undefined) return merged;
-    // Without `hasSetModes`, the sender took every write permission for the umask's.
+    // Without `hasSetModes`, the last deploy assumed that all write permissions for others came from the umask.
     const postponed = given.hasSetModes ? [] : [...shared].filter((name) => !this.#hadSameMode(name, given));
     const openKeys = [...keys].filter((name) => merged.entries.get(name)?.mode !== given.entries.get(name)?.mode);
     // The result without those changes of modes. If it equals what the tasks have, the changes wait for a real one.
@@ -193,6 +196,7 @@ export class Selection implements Checkout {
     keys: ReadonlySet<string>,
   ): Promise<Selected> {
     const entries = this.#withSentModes(previous, shared, keys);
+    // Without Git, a read-only mount treats a file as untracked only if an earlier deploy has recorded a sender for it.
     const isCopyWithoutGit = !this.git && this.#options.isReadOnly;
     const isUntracked = (name: string) => (isCopyWithoutGit ? previous?.senders?.has(name) : !this.#tracked.has(name));
     const untracked = leavesOf(entries).filter(isUntracked);
@@ -202,7 +206,7 @@ export class Selection implements Checkout {
       addEntry(entries, name, (each) => (each === name ? { ...emptyDirectory, type } : undefined));
     const sent = leavesOf(previous?.entries ?? new Map());
     const lacking = sent.filter((name) => !entries.has(name));
-    // Without Git, a writable mount cannot tell which files have left the project.
+    // Without Git, a writable mount cannot tell which files have left the project, so it keeps those that it lacks.
     const isBlind = (name: string) => this.git === undefined && !this.sendsUntracked(name);
     for (const name of lacking.filter((each) => isBlind(each) || this.#placeholders.has(each)))
       addEntry(entries, name, (each) => previous?.entries.get(each));
@@ -227,7 +231,7 @@ export class Selection implements Checkout {
   }
 
   /**
-   * Returns a warning for each kind of new placeholder. `had`: the files that the tasks have now, or undefined if they
+   * Warns of new empty submodules and Git LFS pointers. `had`: the files that the tasks have now, or undefined if they
    * may have any. @throws IncompleteCheckout if a placeholder would replace one of them
    */
   checkPlaceholders(
@@ -299,10 +303,10 @@ export class Selection implements Checkout {
     const wasSet = (name: string) => this.git?.wasModeSet(name) ?? wasModeSet(join(this.#options.path, name));
     const names = [...(this.#mayHideModes ? this.entries : [])].flatMap(([name, { type, mode }]) => {
       if (type === "symlink" || (mode & 0o022) === 0) return [];
-      // `chmod +x` leaves the same trace as `chmod 777`, so an executable counts only with its directory.
+      // `wasSet` cannot tell `chmod +x` from `chmod 777`, so an executable counts only if its directory was set too.
       const isExecutable = type === "file" && (mode & 0o100) !== 0;
       const isSet = wasSet(name) && (!isExecutable || wasSet(parentsOf(name).at(-1) ?? ".."));
-      // A later write removes the trace.
+      // A later write removes that trace from the file's times, so an entry that was sent with this mode keeps it.
       return isSet || this.#hadSameMode(name, previous) ? name : [];
     });
     return new Set(names);

@@ -33,7 +33,10 @@ export async function stateLines(stack: string, context: CommandContext): Promis
   return [...lines, ...[ways.wayBack, ways.standing, ways.further].flatMap((line) => line ?? [])];
 }
 
-/** `said`: the error, whose causes are not repeated. No lines if the managers do not answer, so that the error is not lost. */
+/**
+ * `said` is the deploy's error text, whose causes are not repeated. If the managers do not respond, this returns no
+ * lines instead of throwing, so that the deploy's error is not lost.
+ */
 export async function readState(stack: string, said: string, context: CommandContext): Promise<StackState> {
   const history = await readStackHistory(stack, context.client).catch(ignoreCliError);
   const convergences = history && (await new ConvergencePoller({ stack }, context).poll().catch(ignoreCliError));
@@ -47,6 +50,7 @@ export async function readState(stack: string, said: string, context: CommandCon
   };
 }
 
+/** Offers to roll the data back too, if the last deploy changed something and failed, and all its backups succeeded. */
 function wayBackWithData(stack: string, { Releases }: StackHistory): Pick<StackState, "withData"> {
   const {
     Number: number = 0,
@@ -132,6 +136,7 @@ function wayBack(
 ): Omit<StackState, "lines"> {
   const good = Releases.find(({ Result }) => Result === "converged");
   if (good === undefined) return { standing: "No release has converged yet." };
+  // Releases are listed newest first, so the latest one worked, and there is nothing to undo.
   if (good === Releases[0]) return {};
   // Whether the service's spec and all of its tasks are from that release. A job that runs once is never rolled back.
   const isBack = ({ RunsOnce, Release, Running }: ServiceRelease): boolean =>

@@ -31,7 +31,7 @@ export async function convertContainer(key: string, service: Value, scope: Scope
     Labels: stackLabels(service, scope),
     ...convertCommand(service),
     Hostname:
-      // Only a stack with Swarm's defaults may get a hostname for its health check. The quirk imitates the Docker CLI.
+      // `convertHostname` applies only to a stack with Swarm's defaults, and not when imitating the Docker CLI.
       scope.defaults === "compose" || scope.reading.quirks?.has("hostname")
         ? service.at("hostname").text
         : convertHostname(key, service),

@@ -44,7 +44,10 @@ export function warnOfLocalData(
   }
 }
 
-/** The bind mounts whose paths depend on the place of the project. Each has the end that is the same in every checkout. */
+/**
+ * Maps each bind source that depends on the project's location to the part of its path that is the same in every
+ * checkout, such as `/srv/shop/data` to `/data`.
+ */
 export function projectDirectoriesOf({ root, reading }: Scope): ReadonlyMap<string, string> {
   const mounts = mountTreesOf(root.tree);
   const directories = new Map<string, string>();

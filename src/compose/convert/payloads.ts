@@ -90,6 +90,7 @@ export async function convertPayloads(kind: PayloadKind, scope: Scope): Promise<
   );
   for (const [key, payload] of scope.root.at(`${kind}s`).entries) {
     if (ofSites.includes(key)) scope.used.add(payload);
+    // Skips one that no selected service needs, and an unused one that is only for a build or has an empty variable.
     const isUnneeded = scope.withInputs && !needed.has(key) && !needed.has(payloadNameOf(payload));
     if (
       isUnneeded ||

@@ -23,7 +23,9 @@ export function parseSyntax(text: string, file: string): Parsed {
   return refuse({ file, line, key: "" }, `invalid YAML: ${reason}`);
 }
 
-/** The parser misses a closing quote far below the opening quote. */
+/**
+ * The offset to report. The parser notices a missing closing quote far too late, so that of the opening quote is used.
+ */
 function startOf({ code, pos: [end] }: YAMLError, { documents }: Parsed): number {
   let start = end;
   for (const document of code === "MISSING_CHAR" ? documents : []) {

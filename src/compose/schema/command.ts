@@ -7,6 +7,7 @@ import { words } from "./values.ts";
 
 export const command = orText(words, (line, place, context) => {
   try {
+    // A *quirk* asks for the Docker CLI's reading of a key, in place of Skep's own.
     return context.quirks?.has("command") ? splitCommand(line) : splitWords(line, place, context);
   } catch {
     return refuse(place, "a quote or a backslash is not closed. Close it, or write the command as a list.");
@@ -58,6 +59,7 @@ function isComment(line: string, at: number, isLineStart: boolean): boolean {
 }
 
 const escapes: Readonly<Record<string, string>> = { n: "\n", t: "\t" };
+/** A command substitution, in backticks or as `$(date +%F)`. It stays in one word, even if it contains spaces. */
 const substitution = /`[^`"'\\]*`|\$\([^()\\]*\)/y;
 
 /** One character, or a part that spaces do not split. */

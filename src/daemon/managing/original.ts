@@ -28,5 +28,6 @@ export async function findManager(
   const bounded = AbortSignal.any([signal, AbortSignal.timeout(searchMs)]);
   const found = await Promise.all(addrs.map((addr) => managerAt(addr, credentials, bounded).catch(() => undefined)));
   signal.throwIfAborted();
+  // Without `nodeId`, any manager matches. If none does, the index is -1 and the result undefined.
   return addrs[found.findIndex((id) => id !== undefined && id === (nodeId ?? id))];
 }

@@ -19,6 +19,7 @@ export async function imageSizes(api: EngineApi, signal: AbortSignal): Promise<I
   const sharedOf = ({ SharedSize }: JsonObject): number => Math.max(0, count(SharedSize));
   const unshared = images.reduce((sum, each) => sum + count(each["Size"]) - sharedOf(each), 0);
   return {
+    // A lower bound: each image's own layers, plus the shared layers of the image that shares the most.
     imagesMin: unshared + Math.max(0, ...images.map(sharedOf)),
     images: count(ofImages["LayersSize"] ?? object(ofImages["ImageUsage"])["TotalSize"]),
     buildCache: records.reduce((sum, { Shared, Size }) => sum + (Shared === true ? 0 : count(Size)), 0),

@@ -17,6 +17,10 @@ export function publish(tx: Transaction, service: Service): string | undefined {
   return lack;
 }
 
+/**
+ * `holders` has the other service that uses each port. `named` has the ports that any spec asks for by number, which
+ * are never assigned dynamically. A one-off run that has ended holds no port.
+ */
 function takenPorts(view: View, exceptId: string): TakenPorts {
   const holders = new Map<string, string>();
   const named = new Set<string>();

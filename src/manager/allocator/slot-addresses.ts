@@ -9,7 +9,7 @@ import { otherTasksInSlot } from "./unplaced.ts";
 export class SlotAddresses {
   /** The slot that asked for an address, by the address's id. */
   readonly #slots = new Map<string, string>();
-  /** The ids of the addresses that are past their quarantine and are kept, by slot. */
+  /** By slot, the IDs of the reserved addresses whose *quarantine*, the wait before an address is reused, is over. */
   readonly #kept = new Map<string, Set<string>>();
 
   /** Lets a waiting task ask for the addresses of the earlier tasks of its slot. */

@@ -43,9 +43,9 @@ import { Target } from "./target.ts";
 const soonMs = 1_000;
 /** The wall clock may jump, so the loop reads it at each multiple of this time. */
 const tickMs = 30_000;
-/** Far fewer rows than an entry holds. */
+/** The most rows in one transaction, far fewer than fit into an entry of the Raft log. */
 const rowsPerWrite = 500;
-/** Above all that `decide` starts. */
+/** A bound on concurrent jobs that is never reached, because `decide` starts fewer. */
 const jobsMax = 100;
 
 interface Job {
@@ -63,6 +63,7 @@ export class BackupLoop extends LeaderLoop<BackupModules> implements ScheduledBa
     "result",
   ]);
   readonly #jobs = this.newJobs<Job>(jobsMax);
+  // Since when the backup of the swarm's own state has been waiting for its turn.
   #stateWaitsSinceMs: number | undefined;
   #isSettingUp = false;
 
@@ -102,7 +103,7 @@ export class BackupLoop extends LeaderLoop<BackupModules> implements ScheduledBa
         ...(savesCheckouts !== undefined && { savesCheckouts }),
       };
       tx.put("cluster", { ...cluster, backups: { ...cluster.backups, ...chosen } });
-      // As after `backup init`, the first backup does not wait for its schedule.
+      // Backups of the projects' checkouts were just turned on. The first one does not wait for its schedule.
       if (savesCheckouts && settingOf("checkouts", cluster) === "off")
         for (const { id, checkout, pattern, blocker } of backupPlansOf(tx))
           if (checkout && pattern && blocker?.kind !== "fault")

@@ -106,7 +106,7 @@ export class Dispatcher {
   readonly #sessionsCount: Gauge;
   readonly #downCount: Gauge;
   readonly #down = new Set<string>();
-  /** How long each of them has been down. */
+  /** How long each node in `#down` has been down. */
   readonly #downAges: Ages;
   /** Nodes whose row may be out of date. */
   readonly #dirtyNodes = new Set<string>();
@@ -306,6 +306,8 @@ export class Dispatcher {
     const isCandidate = hasFlipped(lacksNode);
     if (row === undefined || !(isCandidate || hasFlipped(isServing))) return;
     const slot = [...this.#modules.store.table("task").by("slot", slotKeyOf(row))];
+    // The pulls change when a candidate starts or stops lacking a node, or when the task beside it starts or stops
+    // serving.
     if (isCandidate || slot.some(lacksNode)) for (const { nodeId } of slot) this.#sessions.of(nodeId)?.touchPrePulls();
   }
 

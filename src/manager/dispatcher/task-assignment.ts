@@ -118,13 +118,17 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
     ...(hasStopOverride(view, task) && { stopOverride: task.stopOverride }),
     ...(roleOf(task) === "canary" && { isCanary: true }),
     ...(keepsUnnamed(spec) && namesVolumesOf(view, task, spec) && { keepsUnnamed: true }),
+    // `seniority` lets the node sort the tasks with bind mounts by their time of creation.
     ...(resolved?.container?.mounts.some(({ type }) => type === MountType.BIND) && {
       seniority: seniorityOf(view, task),
     }),
+    // A higher spec version ends the node's backoff after failed pulls.
     ...(mayPull(task) && { specVersion: backoffVersionOf(view, task.serviceId) }),
     ...(mayPull(task) && { tagsImage: true }),
     ...(keepsUnnamedFor && { keepsUnnamedFor }),
+    // The task will take the place of one that still serves on another node.
     ...(mayPull(task) && taskTakenOverBy(view, task) && { takesOver: true }),
+    // The task waits, or has waited, for a backup of its data before it starts.
     ...(task.startHold && { startHold: task.startHold }),
     ...(confinement && { confinement }),
     ...taskTies(view, task, spec),
@@ -177,10 +181,12 @@ function isOlderAgent(view: View, { nodeId }: Task): boolean {
   return node === undefined || nodeLevel(node) < 11;
 }
 
+/** Whether the agent derives the names of the task's retained volumes itself, as the leader would. */
 function namesVolumesOf(view: View, task: Task, spec: ServiceSpec): boolean {
   return stackOf(spec) !== undefined || !isOlderAgent(view, task);
 }
 
+/** Whether the task has yet to start, and so may still pull its image. Only such a task gets registry logins. */
 function mayPull(task: Task): boolean {
   return isWanted(task) && stateOf(task) < TaskState.RUNNING;
 }

@@ -76,6 +76,7 @@ export class Orchestrator extends LeaderLoop<OrchestratorModules> {
       const inputs = {
         nowMs: clock.now(),
         newId: () => newId(random),
+        // The rest of a wait of `maxMs` for this task, such as for it to stop. The first call begins the wait.
         waitLeftMs: (task: Task, maxMs: number) => this.#stopWaits.leftMs(task, maxMs),
         ageMs: (task: Task, atMs: number) => this.#stopWaits.ages.of(task.id, atMs),
       };

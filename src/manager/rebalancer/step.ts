@@ -64,6 +64,7 @@ export function outcomeOf(view: View, service: Service, step: RequestedStep, age
   if (blocker !== undefined) return { kind: "cancelled", why: blocker.text, keepsOld };
   const incomplete = { kind: "cancelled", why: "not all of its tasks are running", keepsOld } as const;
   if (step.taskId === "") {
+    // There is no new task yet. The step goes on only while the old task runs, and is the only one of its slot.
     const runsAlone = keepsOld && slot.filter(isWanted).length === 1;
     return runsAlone ? wait : incomplete;
   }
@@ -81,6 +82,7 @@ export function outcomeOf(view: View, service: Service, step: RequestedStep, age
   }
   const { monitorMs, delayMs } = effectiveUpdateConfig(spec, false);
   const hasRun = isRunning(task) && ages.runningMs >= monitorMs + delayMs;
+  // The step also waits for the old container to exit, but only while its node is Ready, and only until the deadline.
   const isStopping = old && isOnNode(old) && view.table("node").get(old.nodeId)?.status?.state === NodeState.READY;
   const awaitsStop = isStopping && ages.stepMs <= stepDeadlineMs;
   return hasRun && !awaitsStop ? { kind: "done" } : wait;

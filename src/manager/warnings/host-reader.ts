@@ -38,6 +38,7 @@ export async function hostFindings(
     ? await pastUsage.host(node.id, rangeOf(time.nowMs, longStepMs, 7 * periodsPerDay))
     : undefined;
   const name = nodeName(node);
+  // `begin` means that the warning applies, and is replaced by the function that words it.
   const worded = (verdict: Verdict, words: () => string): Finding => (verdict === "begin" ? words : verdict);
   const hasDiskWarning = node.warnings.some(({ cause }) => cause === "disk");
   return {

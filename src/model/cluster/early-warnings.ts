@@ -11,7 +11,10 @@ export function getsEarlyWarnings(swarm: SwarmSettings | undefined, spec: NodeSp
   return settingOf("early-warnings", swarm) === "on" && spec?.annotations?.labels[earlyWarningsLabel.name] !== "off";
 }
 
-/** A value such as `false` would silence nothing. A stored value stays, because format 9 stored any. */
+/**
+ * Refuses any value but `off`, such as `false`, which would silence nothing. An unchanged value passes, because earlier
+ * versions stored any text.
+ */
 export function checkEarlyWarningsLabel(spec: NodeSpec, stored: NodeSpec | undefined): void {
   const { name } = earlyWarningsLabel;
   const value = spec.annotations?.labels[name];

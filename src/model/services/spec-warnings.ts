@@ -66,6 +66,7 @@ function slowHealthcheckWarning(spec: ServiceSpec): string | undefined {
   const retries = check.retries || 3;
   const intervalMs = millis(check.interval) || 30_000;
   const seconds = Math.round(((retries + 1) * intervalMs) / 1000);
+  // The proxy queues requests for `holdSeconds` while a site has no task. The 20 s are a margin within that time.
   if (seconds < holdSeconds - 20) return undefined;
   return `${spec.annotations?.name} is replaced stop-first, and its health check needs ${seconds}s to reject a bad release and to accept the old one. Clients would get errors during that time. Give the health check an interval of 5s, and a start period if the program starts slowly.`;
 }

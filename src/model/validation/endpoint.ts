@@ -57,6 +57,7 @@ function canShareNumber(ports: readonly PortConfig[]): boolean {
   if (addresses.has("")) return false;
   if (addresses.has("0.0.0.0") && ipv4Count > 1) return false;
   if (addresses.has("::") && ipv6Count > 1) return false;
+  // Either all the ports are in host mode, for which 0 stands, or all are ingress ports with the same target.
   const routes = ports.map(({ publishMode, targetPort }) => (publishMode === PublishMode.HOST ? 0 : targetPort));
   return new Set(routes).size === 1;
 }

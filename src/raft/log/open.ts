@@ -105,8 +105,8 @@ class SegmentReader {
       lastIndex = Math.max(lastIndex, this.#replayFrame(path, frame));
       this.last = { path, offset: frame.offset, bytes: bytes.subarray(frame.offset, frame.end) };
     }
-    // The sequence continues here. So the earlier half-written end was only what follows the last frame of that
-    // segment.
+    // This segment continues the sequence without a gap. So the garbage at the end of an earlier segment has cost no
+    // frame, and need not be cut off.
     if (frames.length > 0) this.tornWrite = undefined;
     this.#checkSegmentEnd(path, end);
     return { end: end.at, lastIndex };

@@ -17,8 +17,8 @@ export function dispatcherBinding(manager: ManagerCalls, log: Log): Binding {
     {
       session: (call: ServerDuplexStream<AgentMessage, ManagerMessage>) => {
         const leader = manager.leader();
-        // The session is not accepted at all: the agent may be dialling the leader at the same time, and continues with
-        // that.
+        // A manager that does not lead fails the call before it accepts the stream. An agent may dial several managers
+        // at once, and continues with the first one that accepts.
         if (leader === undefined) call.emit("error", toCallStatus(new NotTheLeader(manager.leaderAddr()), log));
         else void serveStream(call, (stream) => answerSession(stream, leader), log);
       },

@@ -10,6 +10,7 @@ import type { Filter } from "../decide/filters.ts";
 import type { PlacementRequest } from "../decide/needs.ts";
 import type { NodeInfo } from "../decide/node-info.ts";
 
+/** A volume's *home* is the node that has its data. A task that needs the data must run there. */
 export type DataCause =
   /** The home is Down. */
   | "down"

@@ -15,8 +15,8 @@ import type { RowChange } from "../watch.ts";
 export type PointState = "taking" | "uploading" | "saved" | "failed";
 
 /**
- * - `requested`: the node makes the live passes of its copy.
- * - `prepared`: only the pause is left.
+ * - `requested`: the node copies the data while the tasks keep writing.
+ * - `prepared`: only the last changes are left to copy, for which the writers must be paused.
  * - `due`: a task waits for nothing else, so the writers are paused.
  */
 export type PointPhase = "requested" | "prepared" | "due";

@@ -111,7 +111,10 @@ function writesCopy(view: View, task: Task, id: string, nodeId: string): boolean
   const written = data.find((each) => each.id === id && each.isWritten);
   const row = view.table("volume").get(id);
   if (written === undefined) return false;
+  // No choice is needed if only this replica mounts the data, if the task is global (slot 0), or if the node is not the
+  // data's *home*, the node that is on record as having it.
   if (written.isOwn || task.slot === 0 || row?.home !== nodeId) return true;
+  // Several replicas may share the home's copy. The one that the row names as its owner counts, or else the first.
   return task.slot === ((row.service === serviceName && row.slot) || 1);
 }
 
@@ -131,6 +134,7 @@ function hostnameAmong(view: View, task: Task, id: string, hostnames: Hostnames)
   return others.length > 0 || isShared ? undefined : only;
 }
 
+/** Whether another live replica on one of the task's networks has the hostname. By default that is a container's ID. */
 function isTaken(view: View, task: Task, hostname: string): boolean {
   const isNamed = ({ identity, status }: Task): boolean =>
     identity?.hostname ? identity.hostname === hostname : !!status?.container?.containerId.startsWith(hostname);

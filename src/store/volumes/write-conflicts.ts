@@ -51,7 +51,7 @@ export interface WriteConflict {
 /** Gives the path of a directory without links, as one node sees it. */
 export type RealPathOf = (id: string) => string;
 
-/** `before`: the spec that this spec replaces, whose conflicting writers are only a problem. */
+/** The conflicts that `spec` adds. Those that the previous spec `before` already had are only reported as a problem. */
 export function newWriteConflictsOf(
   view: View,
   spec: ServiceSpec,
@@ -64,7 +64,10 @@ export function newWriteConflictsOf(
   );
 }
 
-/** Whether the conflict is a lasting problem: the data has a home, or the same service seems to write it twice. */
+/**
+ * Whether the conflict is a lasting problem. It is if the data has a *home*, a node that is on record as having it. It
+ * also is if the same service writes it from both stacks, unless it looks like configuration or is only ever read.
+ */
 function isContested(view: View, { ids, target, hasHome, isSameService }: WriteConflict): boolean {
   return hasHome || (isSameService && !bringsSettings(target) && !ids.some((id) => isOnlyRead(view, id)));
 }
@@ -107,7 +110,8 @@ export function conflictingDirectoriesOf(view: View, spec: ServiceSpec): readonl
 }
 
 /**
- * Lists each service that writes the same data, or into data with a home, and the same service on nested directories.
+ * Lists the services of other stacks that write the same path, a path inside a directory with a home, or, if they seem
+ * to be this same service, any path above or below.
  */
 function writeConflictsOf(view: View, spec: ServiceSpec, realPathOf?: RealPathOf): readonly WriteConflict[] {
   const ids = [...writtenBy(spec).keys()];
@@ -150,7 +154,7 @@ interface Writer {
   readonly keys: readonly string[];
 }
 
-/** The services that write something, and have this key in the `data` index or keep a volume with this key. */
+/** The writing services with this key in the `data` index. For `=NAME`, also the one whose retained volume that is. */
 const writersWith = derived((view, key): readonly Writer[] => {
   const keeper = key.startsWith("=") && view.table("volume").get(key.slice(1))?.keptAt?.service;
   const keepers = keeper ? view.table("service").by("name", nameKey(keeper)) : [];

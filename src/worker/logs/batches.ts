@@ -28,13 +28,14 @@ export function failureItem(message: string, taskId = ""): LogItem {
   return { timestamp: "", failure: { taskId, message } };
 }
 
-/** While the subscription follows, silence of the engine means nothing. */
+/** With `--follow`, a silent engine is normal, so there are no keepalives and no idle timeout. */
 export async function* toBatches(
   items: AsyncGenerator<readonly LogItem[], void, void>,
   { id, options }: LogSubscription,
   clock: Clock,
   signal: AbortSignal,
 ): AsyncGenerator<LogBatch, void, void> {
+  // The time at which the lines so far would have been sent at the maximum speed.
   let freeAtMs = 0;
   try {
     yield { subscriptionId: id, lines: [], failures: [] };

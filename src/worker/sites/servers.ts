@@ -53,6 +53,7 @@ export function backendsOf(
   retriesAddress: string,
 ): readonly Backend[] {
   const protocol = protocolOptions(route);
+  // Every HAProxy server is a port of this node's load balancer. One with `weight 0` is used only when a rule picks it.
   const server = (name: string, port: number | "+0", options: string): string =>
     `server ${name} ${facts.balancer}:${port} source ${facts.source}${protocol} ${options}`;
   const pool = (port: number): string => server("reused", port, poolOptions(facts.version, h2cTimes));
@@ -69,7 +70,8 @@ export function backendsOf(
   const servers = usesRetries(route, rules, facts)
     ? retryLines(route.port, (name, options) => server(name, route.port, options), retriesAddress, facts)
     : [server("once", route.port, once)];
-  // The port of a task or of the canaries closes when they leave. A second try goes to the only server with a weight.
+  // The balancer closes the port of a sticky task, or of the canaries, when they leave. A refused request is then tried
+  // again on the only server with a weight, which leads to the stable tasks.
   const stable: Backend = [stableBackend(route), [...common(route.port), ...servers]];
   if (!route.canary) return [measured(stable, route)];
   const ofCanary = [

@@ -62,7 +62,7 @@ export function hold(task: LocalTask, startedAt: string): void {
 export function holdAndStop(task: LocalTask, startedAt: string, options: StopOptions): void {
   if (!canHold(task)) throw new SwarmError("FailedPrecondition", `${task.name} is not a replica of a Compose service`);
   hold(task, startedAt);
-  // The task's run makes the stop, because only it may wait on `wake`, as a stop does for the sidecars.
+  // `follow` carries out the stop. A stop waits for the sidecars on `wake`, and only the task's own loop may do that.
   task.requestedStop = options;
   task.wake.notify();
 }
@@ -76,6 +76,7 @@ export function releaseHold(task: LocalTask): void {
   task.wake.notify();
 }
 
+/** Whether the task is a replica of a Compose service that has not been told to stop. */
 function canHold({ assignment: { serviceLabels, desiredState } }: LocalTask): boolean {
   return serviceLabels[defaultsLabel] === "compose" && desiredState <= TaskState.RUNNING;
 }

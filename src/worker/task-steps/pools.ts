@@ -5,7 +5,10 @@ import { expandSource } from "../../model/index.ts";
 import { templateFacts } from "../container/templates.ts";
 import type { MakeTaskStep } from "./task-step.ts";
 
-/** It comes before the steps that check or create the data. */
+/**
+ * A *pool* is a file system with snapshots, and the path of a volume in it is a link. This step repairs those links,
+ * and comes before the steps that check or create the data.
+ */
 export const poolLinksStep: MakeTaskStep = (task, modules) => {
   const { poolMover } = modules;
   if (!poolMover || !task.assignment.spec?.container?.mounts.length) return undefined;
@@ -13,7 +16,7 @@ export const poolLinksStep: MakeTaskStep = (task, modules) => {
   return { prepare: (config: CreateContainer) => repair().then(() => config), beforeStart: repair };
 };
 
-/** It comes after them, so the data exists, and the engine has filled a new volume from the image. */
+/** Moves new data into its pool. It comes after those steps, so the engine has filled a new volume from the image. */
 export const poolEntryStep: MakeTaskStep = (task, modules) => {
   const { poolMover } = modules;
   if (!poolMover || !task.assignment.spec?.container?.mounts.length) return undefined;
@@ -25,6 +28,7 @@ export const poolEntryStep: MakeTaskStep = (task, modules) => {
       for (const [id, pool] of Object.entries(pools))
         if (!Object.hasOwn(takeovers, id)) await poolMover.enterAtStart(id, pool, task.id, task.waits);
       const sources = sourcesOf(task, modules);
+      // Keeps the data from moving into or out of a pool until the container has started.
       admission = await poolMover.admit(sources);
       // A switch that has failed may have left the path without its link.
       await poolMover.repair(sources, task.waits);

@@ -73,6 +73,7 @@ function containerStatus(
   container: ObservedContainer,
   previous: ContainerStatus | undefined,
 ): ContainerStatus | undefined {
+  // A value with `kind` stands for a container that is absent or has not been inspected, so the last facts stay.
   if ("kind" in container) return previous;
   const anonymousVolumes = anonymousVolumesIn(container) ?? previous?.anonymousVolumes;
   return {
@@ -95,6 +96,7 @@ export function withAnonymousVolumes(status: TaskStatus, container: ObservedCont
 }
 
 function anonymousVolumesIn({ anonymous }: Container): ContainerStatus["anonymousVolumes"] {
+  // A volume that `isKept` is reused for the next task, so it is not reported as anonymous.
   const paths = reportedMounts(anonymous).flatMap(({ path, isKept }) => (isKept ? [] : path));
   return anonymous && { paths };
 }

@@ -30,6 +30,7 @@ export class NewerCopies {
   async run(signal: AbortSignal): Promise<void> {
     for (let isSettled = true; ;) {
       await (isSettled ? this.#wake.wait(signal) : this.#wake.waitAtMost(this.#modules.clock, recheckMs, signal));
+      // The protection is renewed periodically, unless it has succeeded and there is nothing to protect.
       isSettled = (await this.#apply(signal)) && this.#wanted?.length === 0;
     }
   }

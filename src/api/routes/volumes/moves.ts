@@ -37,6 +37,8 @@ function status(call: LeaderCall): ApiResponse {
   const { volume, volumes, isSettingAside, services } = moves.describe(call.id);
   const { home, move, arrival, failure } = volume;
   const { doneBytes = 0, totalBytes = 0 } = (move && moves.progressOf(move.id)) ?? {};
+  // A client follows one ID through all phases: the move back after a failure, and the `arrival`, in which the data has
+  // moved and the tasks have yet to start, both report the ID of the original move.
   const ID = move?.undoes?.id ?? move?.id ?? arrival?.move?.id;
   const OldCopies = volumes.flatMap(({ id, oldCopies }) =>
     oldCopies.slice(-1).map(({ nodeId, suffix, isSetAside }) => ({

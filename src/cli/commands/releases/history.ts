@@ -48,6 +48,7 @@ export function stackHistoryText(stack: string, found: StackHistory, nowMs: numb
   return notes.length === 0 ? table : `${table}\n${notes.join("")}`;
 }
 
+/** A *restore point* is the backup taken just before a deploy, so it has the data of the previous release. */
 function pointNotes({ Number: number, RestorePoints = [] }: StackRelease): readonly string[] {
   const stateOf = ({ State, Time = "", Error: error }: RestorePointInfo): string =>
     error

@@ -24,8 +24,9 @@ export interface Draft extends Candidate {
   readonly action: "create" | "update" | "replace";
   /** The change as the leader can try it now, before the deploy has made its networks and secrets. */
   readonly request: PlanRequest;
-  /** The same without the other changes of the deploy. */
+  /** The request for a dry run of this service alone, which ignores the other changes of the deploy. */
   readonly alone: PlanRequest;
+  /** The labels of the service's HTTP routes for the dry run, and the parts of them that it has to leave out. */
   readonly sites: SiteTrial;
   /** Reasons for an update that the plan's fields do not show. */
   readonly causes: readonly string[];
@@ -63,7 +64,7 @@ export interface DraftFacts extends Provided {
 const flagCause = "a flag asks for new tasks";
 const movedTagCause = "a tag names another image than its containers have";
 
-/** Whether a forced update gives a Compose project new containers. */
+/** Whether these causes call for new containers in a Compose project, which otherwise reuses the existing ones. */
 export const recreates = (causes: readonly string[]): boolean =>
   causes.includes(flagCause) || causes.includes(movedTagCause);
 
@@ -81,6 +82,7 @@ export function draftChange(candidate: Candidate, facts: DraftFacts): Draft {
   const sites = siteTrial(spec, present?.Spec, facts.resources, facts.freed);
   const { trial: dryRun, pending: lacking } = dryRunSpec({ ...spec, Labels: sites.labels }, facts);
   const pending = [...lacking, ...sites.pending];
+  // The services that still publish one of this service's ports, and give it up in this deploy.
   const holders = (spec.EndpointSpec?.Ports ?? []).flatMap((port) => facts.freed.get(portKey(port)) ?? []);
   // The leader checks a deployer's rights to the parts that the trial lacks.
   const final = pending.length > 0 ? { FinalSpec: spec } : {};
@@ -95,7 +97,8 @@ export function draftChange(candidate: Candidate, facts: DraftFacts): Draft {
     const Spec = { ...dryRun, Name: `${name.slice(0, trialNameLength)}-trial`, EndpointSpec: {} };
     return { ...draft, action: "replace", causes: [], alone: { Spec, FinalSpec: spec } };
   }
-  // A forced update stands in for the parts that the trial lacks. A site's own secret replaces no task.
+  // The parts that the trial lacks would replace the tasks, so a forced update makes the plan show that. The exception
+  // is a secret that only the proxy reads for a route.
   const isForced = lacking.length > 0 || sites.after.length > 0;
   const request = { Service: present.ID, Spec: isForced ? withForceUpdate(dryRun) : dryRun, ...final };
   // A user has scaled the service manually, and this deploy ends that.
@@ -179,6 +182,7 @@ function restartCauses({ present, key, dependencies, movedTags }: Candidate, fac
   if (present === undefined) return causes;
   const { targets, flags } = facts.request;
   const convergence = facts.convergences.get(present.ID);
+  // The command line names the service, or names none and so means all. Any other service is only a dependency.
   const isNamed = targets.length === 0 || targets.includes(key);
   if (flags[isNamed ? "force-recreate" : "always-recreate-deps"]) return [...causes, flagCause];
   if (movedTags?.length) return [...causes, movedTagCause];
@@ -221,15 +225,20 @@ function dryRunSpec(
   };
 }
 
-/** Each update runs a job again. So a job that has completed gets no update for a new login alone. */
+/**
+ * The reasons to update an unchanged service because of its state. Each update runs a job again, so a job that has
+ * completed gets no update for a new registry login alone.
+ */
 function stateCauses(service: Service, { auth }: Candidate, facts: DraftFacts): readonly string[] {
   const { Spec, ServiceStatus, UpdateStatus } = service;
+  // A service's *convergence* is the leader's summary of how far its tasks match its spec.
   if (facts.convergences.get(service.ID)?.Undone) return ["a rollback has restored the data from before its last run"];
   if (
     isJob(Spec) &&
     facts.convergences.get(service.ID)?.Reason !== "scheduled" &&
     !(service.Stopped && Spec.Labels?.["skep.cron"])
   ) {
+    // A job that is not waiting for its schedule is sent again if it is neither running nor complete.
     const { RunningTasks = 0, DesiredTasks = 0, CompletedTasks = 0 } = ServiceStatus ?? {};
     const total = Spec.Mode.ReplicatedJob?.TotalCompletions ?? Math.max(1, DesiredTasks + CompletedTasks);
     return RunningTasks === 0 && CompletedTasks < total ? ["the job has not completed"] : [];

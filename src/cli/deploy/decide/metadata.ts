@@ -7,7 +7,10 @@ import { recreates } from "./draft.ts";
 import type { ServiceOperation } from "./operations.ts";
 import type { Selection } from "./select.ts";
 
-/** The spec to compare with the present one. Only `expose` counts as a change, because `ps` shows it. */
+/**
+ * The spec to compare with the deployed one, whose descriptive labels it takes over. Only the label for `expose` comes
+ * from the file (`wanted`), because `ps` shows it, and only if the service has such labels already.
+ */
 export function withPresentMetadata(spec: ServiceSpec, present: ServiceSpec, wanted: Labels = {}): ServiceSpec {
   const { [metadataLabels.expose]: _, ...kept } = metadataIn(present.Labels);
   const expose = kept[metadataLabels.hash] && wanted[metadataLabels.expose];
@@ -18,6 +21,7 @@ export function withPresentMetadata(spec: ServiceSpec, present: ServiceSpec, wan
 export function withNewMetadata(operation: ServiceOperation, { file }: Selection): ServiceOperation {
   const { name, key, role, action, precedes, spec, plan, causes } = operation;
   const isChanged = plan.Changes.some(({ Field }) => !Field.startsWith("Mode")) || recreates(causes);
+  // Scaling alone does not count as a change. `precedes` marks a `pre_start` step, which never gets these labels.
   if (role !== "deploy" || precedes || action === "keep" || (action === "update" && !isChanged)) return operation;
   const own = file.services.find((each) => each.name === name)?.spec.Labels;
   const added = Object.entries(file.metadata?.get(key) ?? {}).filter(([label]) => own?.[label] === undefined);

@@ -198,6 +198,7 @@ function originsInSwarm(present: ServiceSpec, inFile: Origins, members: readonly
   const stored = tryParseJson(present.Labels?.[originsLabel] ?? "");
   const specs = new Map(members.map((member) => [objectName(member), member.Spec]));
   const isShared = [...specs.keys()].some((other) => other !== name && providerOf(other, "network", specs) === name);
+  // The label names the sidecars' keys. Without it, all keys are the owner's, unless a sidecar shares its network.
   const originOf = (id: string): unknown =>
     isRecord(stored) ? (stored[id] ?? name) : isShared ? inFile.get(id) : name;
   return new Map(

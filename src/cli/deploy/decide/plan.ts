@@ -49,6 +49,7 @@ export function planDeploy(
     .map((each) => withNewMetadata(each, selection));
   const pruned = request.prunes ? orphans : [];
   const successions = successionsOf(pruned, services);
+  // *Orphans* are the stack's services that are no longer in the file. Without pruning they stay, with a warning.
   const staying = request.prunes ? [] : orphans.filter((orphan) => isWorthNaming(orphan, request));
   const renews = request.flags["renew-anon-volumes"];
   const existing = new Set(members.map(objectName));
@@ -129,7 +130,7 @@ function keptOwnerWarnings(stack: string, services: readonly ServiceOperation[])
   });
 }
 
-/** Undefined: the service is left alone after all. */
+/** The operation for one service, or undefined if it is left alone after all. */
 function serviceOperation(
   trial: Trial,
   { command, flags }: DeployRequest,
@@ -198,6 +199,7 @@ function withoutRecreation(trial: Trial, retries: boolean): Trial {
   if (present === undefined || replicas === 0) return trial;
   const { TaskTemplate } = present.Spec;
   const again = retries ? withForceUpdate(present.Spec) : spec;
+  // A new `ForceUpdate` counter replaces the tasks, so only a service without running tasks may get one.
   const { ForceUpdate } = present.ServiceStatus?.RunningTasks === 0 ? again.TaskTemplate : TaskTemplate;
   const Replicas = replicas && (spec.Mode.Replicated?.Replicas ?? replicas);
   return {

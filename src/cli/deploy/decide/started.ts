@@ -14,6 +14,7 @@ export function hasStarted(convergence: Convergence): boolean {
   if (isDeployed(convergence)) return true;
   if (hasStoppedContainer(convergence)) return false;
   if (Sites || Update?.Canary || Update?.State?.startsWith("rollback")) return false;
+  // `verifying`: all tasks run, and are only being monitored. A single container that has exited has started too.
   if (State === "verifying" || (Total === 1 && isExitError(Error))) return true;
   return Total > 0 && Tasks.length === Total && Tasks.every(hasContainerStarted);
 }

@@ -3,9 +3,12 @@
 import type { ServiceRelease, StackHistory } from "../../../docker/index.ts";
 import { stopWaves } from "./waves.ts";
 
+/** The services that stop at the same time. */
 export interface StopWave {
   readonly services: readonly ServiceRelease[];
-  /** The request covers the whole stack, because a deploy may have added services meanwhile. */
+  /**
+   * Set for the last wave of a full stop. It stops the whole stack, because a deploy may have added services meanwhile.
+   */
   readonly isWhole: boolean;
 }
 

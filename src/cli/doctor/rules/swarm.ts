@@ -23,7 +23,7 @@ export function daemon(
   return [failure("daemon-silent", `Skep is not responding: ${skep.error}`, `Run the check as root. ${readLog}`)];
 }
 
-/** The first status with the leader's problems. `own`: only a status of that daemon's swarm counts. */
+/** The first status that includes the leader's list of problems. With `own`, only that daemon's swarm counts. */
 function listAmong(daemons: readonly SkepFacts[], own?: SkepFacts): SystemStatus | undefined {
   const swarmId = own?.status.Swarm?.ID ?? own?.status.Member?.ClusterID;
   const related = own ? daemons.filter(({ status }) => status.Swarm?.ID === swarmId) : daemons;
@@ -39,6 +39,7 @@ function memberResults({ status, info, nodes }: SkepFacts, listed?: readonly Pro
     const message = `The node is not active in its swarm: ${info.Swarm.Error || node.State}`;
     problems.push(failure("not-active", message, readLog));
   }
+  // `Swarm` is a manager's view of the swarm, and `Member` is a worker's.
   if (Swarm !== undefined && Swarm.Leader === undefined) {
     problems.push(
       failure(
@@ -52,7 +53,7 @@ function memberResults({ status, info, nodes }: SkepFacts, listed?: readonly Pro
     const remedy = `Check that the managers are running at ${Member.Managers.join(", ")}. If one has a new address, run 'skep swarm join' with that address`;
     problems.push(failure("no-session", "The node is not connected to a manager", remedy));
   }
-  // The node knows these before its manager does.
+  // A node knows its network warnings before its manager does, so the lists of both are merged.
   const network = [
     ...new Set([...(node.NetworkWarnings ?? []), ...warningsOf(nodes.find(({ ID }) => ID === node.NodeID))]),
   ];
@@ -97,6 +98,7 @@ export function swarmFindings(daemons: readonly SkepFacts[]): readonly Diagnosti
     ...status.Problems.map(({ Object: { ID } }) => ID),
     ...daemons.map((each) => each.status.Node.NodeID),
   ]);
+  // If the list of problems was truncated, a node that it does not name may still have some, so none is called fine.
   const nodes = status.ProblemsLeftOut ? [] : (daemons.find((each) => each.status === status)?.nodes ?? []);
   const on = (Host: string, result: CheckResult): Diagnostic => ({ Host, Check: "swarm", ...result });
   return [

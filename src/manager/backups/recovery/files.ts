@@ -100,6 +100,7 @@ export class SnapshotFiles {
         // A dry run sends no source, so it writes nothing. It only learns whether the path exists.
         mayReplace: request.mayReplace || isDryRun,
       };
+      // With `poolNodeId`, the snapshot is a restore point on that node's disk, and not in the backup target.
       const target = snapshot.poolNodeId ? undefined : this.#modules.open(volume);
       const keyId = store.table("backup").get(volume)?.nodeKeyId;
       const source = {
@@ -121,7 +122,7 @@ export class SnapshotFiles {
           },
           signal,
         );
-        // The last pass of a move may have come before the files.
+        // A move that began meanwhile may have copied the volume before the files were put back.
         const row = store.table("volume").get(volume);
         if (row?.move || row?.home !== home.id)
           throw new SwarmError("Aborted", `volume ${volume} began to move meanwhile: run the restore again`);
@@ -165,7 +166,8 @@ export class SnapshotFiles {
   }
 
   /**
-   * Finds the path's exact spelling by reading each directory on the way, because a typed name may only resemble it.
+   * Finds the path's exact bytes by reading each directory on the way, because a name that is not UTF-8 cannot be typed
+   * exactly.
    */
   #walk(request: FileRequest, snapshot: BackupSnapshot, signal: AbortSignal): Promise<string> {
     const entriesIn = (directory: string) => this.#readerOf(request, snapshot).listNames(directory, signal);

@@ -36,6 +36,7 @@ export function lossOf(view: View, row: Volume, answers: readonly NodeCopies[], 
       return { kind: "open", reason: `its home node ${nodeName(home)} is not responding` };
     if (!isCopyLost(row)) {
       if (copyIn(atHome, row)) return hasStartedAnew(view, row) ? otherCopy(home, row.warning?.message) : undefined;
+      // The home has just answered that it lacks the copy, but the store does not record that yet.
       const isExpected = atHome.keepsData && row.copy?.state === HomeCopyState.PRESENT;
       return isExpected ? { kind: "open", reason: `it has just disappeared from ${nodeName(home)}` } : undefined;
     }
@@ -45,7 +46,7 @@ export function lossOf(view: View, row: Volume, answers: readonly NodeCopies[], 
   for (const answer of answers) {
     const { node } = answer;
     if (answer.copies === undefined) {
-      // A row without an engine is left of a join that never ended.
+      // A node that has never reported an engine did not finish joining, so it has no data.
       if (isDown(node) || node.description?.engine === undefined) continue;
       return { kind: "open", reason: `${nodeName(node)} is not responding, and may have the data` };
     }

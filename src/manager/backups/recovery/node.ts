@@ -34,8 +34,8 @@ export interface NodeQuery {
 type Sized = Pick<NodeQuery, "volume" | "snapshot">;
 
 /**
- * The node that has the data or other data of the same tasks, or where a task starts without the data. Otherwise the node
- * that a move would choose.
+ * A *group* is the volumes that must stay on one node, and its `users` are the replicas that mount them. Unless
+ * `givenNode` leaves no choice, this takes the best node that can run those replicas and has the space.
  */
 export function chooseNode(view: View, query: NodeQuery): Node {
   const group = groupOf(view, query.volume);
@@ -45,7 +45,7 @@ export function chooseNode(view: View, query: NodeQuery): Node {
   const reasons: string[] = [];
   const tied = nodeOfOtherMembers(view, group);
   const live = tied ? [tied] : [...(home ? [home] : []), ...rankedNodes(view, group)].filter((each) => !isDown(each));
-  // Without users, no task rules a paused node out. But the first task that wants the data would wait there.
+  // If no service mounts the volume, `nodeBlocker` accepts a paused node. But the first task would stay pending there.
   const isPaused = ({ spec }: Node) => group.users.length === 0 && spec?.availability === NodeAvailability.PAUSE;
   // Paused nodes come last, and before them those that may lack the space.
   const rankOf = (node: Node): number => 2 * Number(isPaused(node)) + Number(mayLackRoom(node, query));
@@ -82,13 +82,14 @@ export function blockerForDownload(node: Node, query: NodeQuery): string | undef
   // A directory may be on another disk than the volumes. The first step of its restore measures that disk.
   if (freeBytes < needed && !isBindDirectory(volume)) {
     const text = `the data needs ${megabytes(needed)}, but the node has only ${megabytes(freeBytes)} free`;
+    // A node that already has the volume's files may still have enough space, if the restore overwrites them.
     if (!holdersOf(query).some(({ id }) => id === node.id)) return text;
     if (!overwrites) return `${text} while keeping the existing files. ${overwriteHint}`;
   }
   return copyObstacle || undefined;
 }
 
-/** The space that a restore is known to need. A snapshot of format 4 tells only its length, so the node finds out. */
+/** The disk space that a restore is known to need. An old snapshot (format 4) does not record it, and gives 0. */
 export function spaceOf({ tree }: NodeQuery["snapshot"]): number {
   return tree?.diskBytes ?? 0;
 }
@@ -153,9 +154,11 @@ function nodeOfOtherMembers(view: View, { users }: Group): Node | undefined {
  * task is already starting without the data, or the only node that has files under the name.
  */
 function givenNode(view: View, { users }: Group, query: NodeQuery): Node | undefined {
+  // `ids` are the volumes that a replica mounts. A global task, with slot 0, ties none of them to a node.
   const tied = [...new Set(users.flatMap(({ slot, ids }) => (slot > 0 ? [ids] : [])))].flatMap((ids) => [...ids]);
   const [home] = [query.volume, ...tied].flatMap((id) => liveHome(view, view.table("volume").get(id)) ?? []);
   if (home) return home;
+  // The swarm knows the volume, but its home is down or has lost the data. A task may be starting elsewhere without it.
   if (view.table("volume").get(query.volume))
     return view.table("node").get(successorOf(view, query.volume)?.nodeId ?? "");
   const holders = holdersOf(query);

@@ -41,7 +41,8 @@ export class Home {
 
   async step(volume: string, order: StepOrder): Promise<TransferResult> {
     const { jobs, signal } = this.#context;
-    // A timeout for each member would keep the group locked while a user tries to restore it.
+    // Fails at once. Waiting for a timeout for each volume would keep them all locked while a user tries to restore
+    // them.
     if (this.#isDown) throw new SwarmError("Unavailable", `node ${jobs.nameOf(this.id)} is down`);
     this.#mayHaveRemains = true;
     return jobs.run(this.id, { volume, moveId: this.moveId, ...order }, signal);

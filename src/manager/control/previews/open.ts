@@ -24,9 +24,10 @@ import {
   type View,
 } from "../../../store/index.ts";
 
+/** A *preview* is a temporary stack, such as that of a pull request. It is deleted with its volumes when it expires. */
 export interface PreviewRequest {
   readonly validMs: number;
-  /** The volumes of all nodes. Undefined: the stack was a preview when the request came. */
+  /** The volumes of all nodes. Undefined: they were not listed, because the preview existed when the request came. */
   readonly volumes: readonly NodeCopies[] | undefined;
 }
 
@@ -55,6 +56,7 @@ export function dropUnusedPreview(tx: Transaction, id: string, nowMs: number): v
   if (!row?.preview || row.previewNodes?.ids.length || releasesOf(tx, id).length > 0) return;
   if ([...tx.table("service").all()].some((service) => stackOf(specOf(tx, service)) === id)) return;
   const hasImages = [...tx.table("image").all()].some(({ stack }) => stack === id);
+  // Whatever the deploy has already made, such as images or networks, needs a full removal.
   if (hasImages || objectOfStack(tx, id)) endPreview(tx, id, nowMs);
   else freePreviewName(tx, row);
 }

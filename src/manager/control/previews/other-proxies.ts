@@ -15,6 +15,7 @@ function caddyClaimsOf({ annotations, task }: ServiceSpec): readonly string[] {
     if (!/^caddy(_\d+)?$/.test(block) || /[{(]/.test(addresses)) return [];
     const directives = labels.filter(([key]) => key.startsWith(`${block}.`));
     if (!directives.some(([key]) => /(reverse_proxy|php_fastcgi)/.test(key))) return [];
+    // Routes of one address differ by their named matchers (`caddy.@api.path`) or by a directive's path (`/api/*`).
     const matchers = directives.flatMap(([key, value]) =>
       key.includes(".@") ? value : (/^\/\S*/.exec(value)?.[0] ?? []),
     );

@@ -62,11 +62,13 @@ export class Projects {
       const hasNewEntries = chosen.length + sent.length + accepted.length > 0;
       const goesDown = keeps && stack.allServices.size > 0;
       if (hasNewEntries || goesDown) requireConfig(tx, name, configId);
+      // A *build* is an image's tag with its digest. `used` has those of the services and of their image mounts.
       const running = runningBuildsOf(stack);
       const mounted = stepsFirst(stack).flatMap(mountedBuildsOf);
       const used = new Map([...mounted, ...running]);
       const hasDefaults = runsWithComposeDefaults(stack);
       updateProject(tx, name, (stored) => {
+        // `down` records the builds in use, so that the next `up` gets the same images even if their tags have moved.
         const built = withChosen(keeps ? withRunning(stored, used) : stored, chosen, used);
         return {
           ...(forgotten ? withoutBuilds(built, forgotten, running) : built),
@@ -112,7 +114,10 @@ export function nextBuildsOf(view: View, name: string): Builds {
   return new Map(next.filter(([, build]) => isPinned(build)));
 }
 
-/** The other projects that were deployed from this directory, and have data under the path that it had then. */
+/**
+ * The other projects that were deployed from this directory, perhaps before it was renamed, and still have bind-mounted
+ * data under the path that it had then.
+ */
 export function formerProjectsOf(view: View, name: string, directoryId: string, facts: NodeFacts): readonly Project[] {
   // A rename on the node takes the data along, but a remaining service may still have it open.
   const hasMoved = (project: string, path: string): boolean =>

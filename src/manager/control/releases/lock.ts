@@ -28,7 +28,7 @@ export interface LockRequest {
   readonly recovered?: number | undefined;
 }
 
-/** The request gets no lock, but its transaction stands. */
+/** Why a request gets no lock. It is returned and not thrown, so that the transaction's other writes are kept. */
 export type Denial = { readonly skipped: string } | { readonly held: string };
 
 export function takeLock(
@@ -60,9 +60,11 @@ export function takeLock(
     return { held };
   }
   noteRun(tx, id, run, nowMs);
+  // A *release* is the record of one deploy. If the last one failed but its services work now, it counts as a success.
   confirmRelease(tx, stack, request.recovered);
   if (isRemoval && !present) keepPointsForAdmin(tx, id);
-  // The release of a partial deploy takes in the other services as they are, with changes that its commit lacks.
+  // A deploy of only some services records the others as they are. If those were changed manually, the release no
+  // longer matches its commit, and is marked as dirty like one from a checkout with uncommitted changes.
   const isDirty = origin.isDirty || (request.isPartial === true && hasManualSpecs(stack));
   tx.put(
     "stackLock",
@@ -82,7 +84,10 @@ export function takeLock(
   return undefined;
 }
 
-/** A removed stack loses its releases, and so its restore points. Only an admin's removal may do that. */
+/**
+ * A removed stack loses its releases, and with them the backups that were taken before its deploys. Only an admin may
+ * cause that, so the releases are marked as kept if a deployer removes the stack.
+ */
 function keepPointsForAdmin(tx: Transaction, stack: string): void {
   const releases = releasesOf(tx, stack);
   const isKept = (deployerOf(tx) !== undefined && releases.some(({ points }) => points.length > 0)) || undefined;

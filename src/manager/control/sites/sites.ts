@@ -75,10 +75,10 @@ export function withCheckedEndpoint(
     const spec = { ...plain, sites: payloadNames(view, asked, stored) };
     const isInherited = inheritsLabels(asked, stored);
     try {
-      // A fault that the stored spec has too is no excuse once the labels have effect.
+      // Validation tolerates an invalid label that the stored spec has too, but only if it was already in effect there.
       validateLabels(spec, stored?.sites ? stored : undefined, [...httpLabels, ...siteRuleLabels]);
       checkEndpoint(view, serviceId, spec);
-      // The spec of a rollback has had its sites before.
+      // The service gets its first route. A rollback does not count: its spec has `sites` from an earlier check.
       const isFirst = stored?.sites === undefined && asked.sites === undefined;
       const fault = isFirst && traefikProtectionFault(spec.annotations?.labels, spec.task?.container?.labels);
       if (fault) throw rpcError("FailedPrecondition", fault);
@@ -159,6 +159,7 @@ export function overlapWarnings(view: View, service: Service, before: ServiceSpe
   return firstMessages(warnings, overlapWarningsMax, "overlapping routes");
 }
 
+/** Whether the skep.http labels are unchanged from a stored spec in which they had no effect. */
 function inheritsLabels(asked: ServiceSpec, stored: ServiceSpec | undefined): boolean {
   if (stored === undefined || stored.sites !== undefined) return false;
   return httpLabels.every((label) => label.textIn(asked) === label.textIn(stored));

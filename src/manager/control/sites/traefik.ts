@@ -3,7 +3,7 @@
 // - A service's first route is checked against everything that the swarm knows: the labels that the same change deletes,
 //   the routers of other services, and the entry points of Traefik, also of a removed one that a release still has.
 // - After that, the warning lasts as long as the service's own labels name a restriction.
-// - A guard's label ends it, also with the value that opens the site.
+// - Setting the label of the matching Skep access rule ends the warning, even with the value that allows everyone.
 
 import { listSome, rpcError } from "../../../base/index.ts";
 import type { Revision } from "../../../gen/skep/v1/objects.ts";
@@ -52,6 +52,7 @@ function lostProtectionText(
   // Whether this change gives the service its first route on Skep's proxy.
   const isFirst = before?.sites === undefined;
   const isRouted = (view: View) => servicesBy(view, "trait", "traefik").length > 0;
+  // Nothing can be lost without Traefik labels. For a first route, the labels of other services count too.
   if (![spec, before].some((each) => each && hasTraefikLabels(each)) && !(isFirst && views.some(isRouted)))
     return undefined;
   const present = isFirst

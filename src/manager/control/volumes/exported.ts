@@ -102,6 +102,7 @@ function unretainedVolumesOf(view: View, service: Service): readonly ExportedSou
 
 function omissionOf(stack: Stack, id: string, uses: readonly Use[]): string | undefined {
   const isPath = isBindDirectory(id);
+  // A path is exported only if it is in the project or a task writes it. That leaves out `/etc/localtime`, for example.
   const isKept = isOwn(stack, id) || uses.some(({ kind }) => kind === "data");
   const hasOptions = uses.some(({ mount }) => Object.keys(mount.volume?.driver?.options ?? {}).length > 0);
   // A home directory has SSH keys and credentials.
@@ -117,6 +118,7 @@ function omissionOf(stack: Stack, id: string, uses: readonly Use[]): string | un
  */
 function sharingOf(stack: Stack, id: string, place: string, foreign: readonly Use[]): string | undefined {
   const isShared = (other: Use): boolean => {
+    // The other project writes it. Below, it only reads: either this very source, or a path inside it.
     if (other.kind === "data") return pathsOverlap(other.id, place);
     const isSame = withPlainSlashes(other.id) === withPlainSlashes(place);
     return isSame ? !isOwn(stack, id) : isWithin(other.id, place);

@@ -94,7 +94,7 @@ export function* validateDataInSteps(
   const earlierKept = Map.groupBy(kept.before, nameOf);
   const earlierKeptOf = (spec: ServiceSpec) => earlierKept.get(nameOf(spec))?.[0];
   yield;
-  // The volumes without a name have findings of their own.
+  // Anonymous volumes are left out here, because `unnamedLeft` reports them.
   const left = validateLeftData({ ...kept, before: before.map((spec) => withKeptMounts(spec, [])) }, removed, facts);
   return [
     ...left,
@@ -242,7 +242,7 @@ export function onlyReads(view: View, before: ServiceSpec, after: ServiceSpec, f
     .includes(false);
 }
 
-/** A service leaves data that it wrote before the mount became read-only. */
+/** Warns when a service stops mounting data that it wrote earlier, although its last mount of it was read-only. */
 function readOnlyLeft(view: View, { before, after, staying }: DataChange, facts: NodeFacts): readonly ChangeFinding[] {
   const isSeen = (id: string) => [...after, ...staying].some((spec) => dataUsesOf(spec).some((use) => use.id === id));
   return before.flatMap((spec) =>
@@ -287,7 +287,7 @@ function unnamedLeft(view: View, { cause, before, after, staying }: DataChange):
   });
 }
 
-/** A rollback gives the written data to an earlier program. */
+/** Warns when a rollback would start an earlier image on data that the newer image has written. */
 function olderImages({ before, after }: DataChange, facts: NodeFacts): readonly DataFinding[] {
   const byName = Map.groupBy(before, nameOf);
   const namesAfter = new Set(after.map(nameOf));

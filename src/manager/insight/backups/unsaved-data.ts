@@ -44,6 +44,7 @@ interface Unsaved {
 }
 
 export function unsavedData(view: View, plans: readonly BackupPlan[]): readonly UnsavedData[] {
+  // The volumes and directories with a *home*, the one node that has their data. A backup reads only that node's copy.
   const homed = new Set(plans.flatMap(({ id, row }) => (row?.home ? id : [])));
   // A backup of the project's files pauses no task, which is enough for settings, but not for data.
   const copied = new Set(plans.flatMap(({ checkout, record }) => (checkout && record.last?.paths?.saved) || []));
@@ -122,6 +123,7 @@ function unsavedUse(view: View, service: Service, { id, mount, place }: DataUse)
   if (Object.keys(volume?.driver?.options ?? {}).length > 0) return { ...because("it has driver options"), name: id };
   const home = view.table("volume").get(id)?.home;
   const placed = [...view.table("task").by("service", service.id)].filter((task) => isWanted(task) && isOnNode(task));
+  // The advice to keep all replicas on one node, unless the service is global or asks for that already.
   const pin = isGlobal(spec) || asksForOneHome(spec) ? [] : [oneHomeRemedy(spec)];
   if (isBindDirectory(id) && !home) {
     // The backup of a parent directory includes this one, if all tasks run on that parent's home.

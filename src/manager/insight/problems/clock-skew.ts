@@ -18,6 +18,7 @@ const votes = new WeakMap<SwarmFacts, Vote>();
 export function clockSkewFinding(node: Node, swarm: SwarmFacts): ProblemReport | undefined {
   const vote = votes.get(swarm) ?? voteOf(swarm);
   votes.set(swarm, vote);
+  // A skew is stored only for a clock that differs from the leader's. A Ready node without one agrees with the leader.
   const skew = node.status?.clockSkew;
   if (skew === undefined && !tellsTime(node)) return undefined;
   const offsetMs = offsetOf(node) - (vote.offsetMs ?? 0);

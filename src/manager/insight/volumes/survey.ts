@@ -87,6 +87,10 @@ function copiesByVolume(
   return byVolume;
 }
 
+/**
+ * `home` is the copy on the node that is on record as having the data. `stale` is an older one that no task writes,
+ * such as a move leaves behind. `local` is any other copy on a node's disk, and `remote` has its data elsewhere.
+ */
 function copyRole(
   view: View,
   { nodeId, copy }: FoundCopy,
@@ -101,6 +105,10 @@ function copyRole(
   return users.some(({ service }) => nodesWriting(view, service.id, copy.name).includes(nodeId)) ? "local" : "stale";
 }
 
+/**
+ * The role of a copy under one of Skep's own names: older data that was set aside, or the working copy of a move or a
+ * backup. A working copy is `unfinished` if that job has ended.
+ */
 function extraCopyRole({ nodeId, copy }: FoundCopy, row: Volume | undefined, isBeingSaved: boolean): CopyRole {
   if (parseCopyName(copy.name)?.kind === "aside") return "set aside";
   return row?.move?.to === nodeId || (isBeingSaved && row?.home === nodeId) ? "staging" : "unfinished";

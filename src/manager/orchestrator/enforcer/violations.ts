@@ -71,6 +71,7 @@ export function violations(node: Node, placed: readonly PlacedTask[]): readonly 
       const cpus = reserved?.nanoCpus ?? 0;
       const memory = reserved?.memoryBytes ?? 0;
       const fits = cpus <= cpusLeft && memory <= memoryLeft && stillHasGeneric(genericLeft, task.assignedGeneric);
+      // Older tasks have taken their share first. A task that reserves nothing always stays.
       if (!fits && (cpus > 0 || memory > 0 || task.assignedGeneric.length > 0)) return true;
       cpusLeft -= cpus;
       memoryLeft -= memory;

@@ -17,7 +17,7 @@ import { take, takeEntries } from "../take.ts";
 import { excessHistory, excessRunHistory, historyLimit, isHistory } from "./history.ts";
 import { unusedRevisions } from "./revisions.ts";
 
-/** The maximum number of deletions in one transaction. That of a task may write a second row. */
+/** The maximum number of deletions in one transaction. Deleting a task may write a second row. */
 const deletionsMax = 750;
 /** The maximum number of rows read in one transaction. */
 const rowsMax = 1_000;

@@ -19,7 +19,7 @@ import { deferredIn, type Slot, type Slots } from "./slots.ts";
 import { surplusBySpread } from "./spread.ts";
 
 /**
- * The steps to `replicas` slots; dead slots are deleted. A new task is made only when its step is taken, because one
+ * The steps to `replicas` slots. *Dead* slots, which have only old tasks, are deleted. Tasks are made lazily, as one
  * reconcile takes a few hundred steps. It makes none while `mayGrow` is false.
  */
 export function scale(context: ServiceContext, slots: Slots, replicas: number, mayGrow = true): Iterable<Step> {
@@ -76,6 +76,7 @@ function withNearSlotFirst(context: ServiceContext, kept: readonly Slot[]): read
  */
 export function byKeepPriority(slots: readonly Slot[]): readonly Slot[] {
   const preferred = [...slots].sort((a, b) => Number(isRunning(b)) - Number(isRunning(a)) || a.slot - b.slot);
+  // A slot's *copy* is its position among the slots on its node. So the nodes with the most replicas lose one first.
   const copies = new Map<string, number>();
   const copyOf = new Map(preferred.map((slot) => [slot, nextCopy(slot, copies)]));
   // The sort is stable, so equal copies stay in the preferred order.

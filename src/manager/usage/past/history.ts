@@ -18,15 +18,17 @@ import {
   seriesName,
 } from "./series.ts";
 
-/** A node whose data moves between directories can have had many. */
+/** The most disks that are read for one node. A node whose data moves between directories can have had many. */
 const disksMax = 20;
-/** As a node reports them. */
+/** The order of the disks in a response, which is also the order in which a node reports them. */
 const diskOrder: readonly PastDisk["Use"][] = ["skep", "engine", "data"];
 /** A working leader has written all samples that are older. */
 const lagMaxMs = 80_000;
 /** A new leader has taken its first sample within this time. */
 const settleMs = 30_000;
-/** The oldest slot is overwritten while it is read, and `--since 30d` takes a moment to arrive. */
+/**
+ * A margin at the start of the history: its oldest samples are being overwritten, and a request takes time to arrive.
+ */
 const edgeMs = 5 * 60_000;
 /** The most node series that are read to confirm that a period has samples. */
 const witnessesMax = 20;
@@ -39,6 +41,7 @@ const pulse = seriesName("node", pulseKey);
 export type PastUsageModules = CopiesModules & Pick<RecorderModules, "measure">;
 
 export class PastUsageReader {
+  /** Each manager keeps a copy of the history. Gaps in this manager's copy are filled from the others. */
   readonly copies: Copies;
   readonly #modules: PastUsageModules;
 
@@ -102,7 +105,7 @@ export class PastUsageReader {
     let open = [...led.keys()].filter((at) => led[at]);
     const prove = async (names: readonly string[], isLocal: boolean, countAt: (at: number) => number) => {
       const seconds = await this.#secondsOf(open.length > 0 ? names : [], beats, isLocal);
-      // A mean is rounded, so half a sample may lack.
+      // A period stays suspect if it has fewer measured seconds than expected. Rounding may account for half a sample.
       open = open.filter((at) => (seconds[at] ?? 0) + usagePeriodMs / 2000 < countAt(at) * (led[at] ?? 0));
     };
     if (keys) await prove(own, false, () => Math.max(own.length, keys.length));

@@ -56,6 +56,7 @@ export interface VolumeConsumer {
 }
 
 export interface Group {
+  /** The node that has the volumes' data. */
   readonly home: string;
   /** The volume that was asked for comes first. */
   readonly volumes: readonly Volume[];

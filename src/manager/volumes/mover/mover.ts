@@ -149,6 +149,7 @@ export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
       }
     }
     this.#isScanDue ||= concernsAll;
+    // Of the changes to tasks, only a new task wakes the loop.
     if (this.#hasWork && changes.some(({ table, previous }) => table !== "task" || !previous)) this.wakeup.notify();
   }
 
@@ -243,6 +244,7 @@ export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
       const move = { id: newId(random), to: to?.id ?? "", isRequested: false };
       if (to) return beginMove(tx, group.volumes, { ...move, ...plainMove, phase: MovePhase.COPYING, startedAt: now });
       this.#noTargetAtMs.set(volume.id, clock.monotonic());
+      // The same reason is not recorded twice, unless an update has begun since and waits for a result of its own.
       if (volume.failure?.message === blocker && !isBeforeUpdate(volume, service)) continue;
       failMove(tx, group.volumes, { move, message: blocker, at: now });
       // @log A drain or a constraint requires a move, but no node can take the volume.

@@ -31,7 +31,10 @@ export function beginMove(tx: Transaction, volumes: readonly Volume[], move: Vol
   for (const volume of volumes) tx.put("volume", { ...volume, move, arrival: undefined });
 }
 
-/** `present`: the volumes of which the target has a copy, which the last pass sets aside. */
+/**
+ * Enters the phase in which the tasks stop and the last pass copies the remaining changes. `running`: the slots that
+ * ran until now. `present`: the volumes of which the target has a copy, which the last pass sets aside.
+ */
 export function beginSwitch(
   tx: Transaction,
   moveId: string,
@@ -54,7 +57,10 @@ export function beginSwitch(
   }
 }
 
-/** Changes the homes. Earlier failures stay until the tasks have started, so that a return goes on counting them. */
+/**
+ * Makes the target the *home*, the node that has the volumes' data. Earlier failures stay on record until the tasks
+ * have started, so that a move back goes on counting them.
+ */
 export function finishMove(tx: Transaction, moveId: string, to: string, at: WallTime): void {
   const volumes = volumesOfMove(tx, moveId);
   const directories = outermost(directoriesOf({ volumes }));
@@ -63,6 +69,7 @@ export function finishMove(tx: Transaction, moveId: string, to: string, at: Wall
     const suffix = directories.includes(volume) ? asideSuffix(millis(at), moveId) : undefined;
     // An *arrival* watches whether the tasks that ran before the move start on the new home. If not, the data returns.
     const arrival = move?.running.length ? { move, from, at } : undefined;
+    // A move back records the failure of the move that it undoes.
     const failure = move?.undoes ?? (arrival && volume.failure);
     const copy = { state: HomeCopyState.PRESENT, mark: "" };
     const moved = copyTransitions.homeChanged(volume, tx.table("node"), { by: "move", to, suffix });

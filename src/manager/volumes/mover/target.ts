@@ -28,7 +28,10 @@ export type PlannedMove =
   | { readonly group: Group; readonly to: Node; readonly blocker?: undefined }
   | { readonly group: Group; readonly to?: undefined; readonly blocker: string };
 
-/** The move that a drain or a constraint would cause for the volume. */
+/**
+ * The move that a drain or a constraint would cause for the volume. Its *group* is all volumes that must move with it
+ * from their current node, the `home`, together with their `users`, the replicas that mount them.
+ */
 export function plannedMove(view: View, volume: Volume, facts: MoveFacts): PlannedMove {
   const group = groupToMove(view, volume);
   const blocker =
@@ -78,6 +81,7 @@ function groupBlocker(view: View, { home, volumes, users }: Group): string | und
   if (lost) return `${dataName(lost.id)} ${lossText(lost, nodeName(node))}`;
   const odd = oddPathBlocker({ volumes });
   if (odd) return odd;
+  // A volume that is to retain an anonymous volume's files is still empty while `from` lists their old place.
   const { service, path } = volumes.find(({ keptAt }) => keptAt?.from.length)?.keptAt ?? {};
   if (service)
     return `the files of ${service} at ${path} are only moved into it when a new task starts: 'skep service update --force ${service}' starts one`;
@@ -150,6 +154,7 @@ export function rankedNodes(view: View, { home, volumes, users }: Group): readon
     const { id } = node;
     const tasks = [...view.table("task").by("node", id)].filter(isLive);
     return [
+      // The target of the last failed move comes last. Nodes that were never tried (-1) come before the others.
       Number(volumes[0]?.failure?.to === id),
       volumes[0]?.failure?.tried.indexOf(id) ?? -1,
       Number(id !== standby?.nodeId),

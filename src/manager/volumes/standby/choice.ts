@@ -8,7 +8,7 @@ import { agentCan, type View } from "../../../store/index.ts";
 import { type Group, groupToMove, type MoveFacts, nodeBlocker, targetBlocker } from "../mover/index.ts";
 import { stateIn } from "./orders.ts";
 
-/** A pool keeps a part of its file free, and has a least size. */
+/** A pool needs more space than its data, because it keeps a part of its file free and has a minimum size. */
 const spareFactor = 4 / 3;
 const spareBytes = 512 * 1024 * 1024;
 
@@ -17,7 +17,10 @@ export interface NodeAnswers {
   readonly candidate: StandbyReport;
 }
 
-/** The other nodes, best first: in another zone, with a copy to build on, with the fewest standbys and tasks. */
+/**
+ * A *standby* keeps a copy of a pool of volumes, whose original is on the node `row.home`. This ranks the other nodes
+ * for it, best first: in another zone, with an earlier copy to build on, with the fewest standbys and tasks.
+ */
 export function rankedCandidates(view: View, row: Standby): readonly Node[] {
   const home = view.table("node").get(row.home);
   const scoreOf = (node: Node): readonly number[] => [
@@ -38,7 +41,7 @@ export function placementBlocker(view: View, row: Standby, node: Node): string |
   if (node.status?.state === NodeState.DOWN) return "it is down";
   if (!agentCan(node, "keepsStandbys")) return "its Skep version has no standbys";
   const present = [...view.table("standby").by("node", node.id)].filter(({ home }) => home === row.home);
-  // Of the standbys on a node that has become too small, only the last ones leave.
+  // If the standby is here already, only those with smaller IDs count. So a node that is too small sheds only some.
   const others = row.nodeId === node.id ? present.filter(({ id }) => id < row.id) : present;
   return nodeBlocker(view, groupOf(view, [...others, row]), node);
 }

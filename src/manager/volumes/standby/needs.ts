@@ -6,6 +6,7 @@ import type { StandbyOrder } from "../../../gen/skep/v1/transfer.ts";
 import { loginAuthFor, mountsSentFiles, sentFilesOf } from "../../../model/index.ts";
 import { claimedFilesOf, standbySpecsOf, type View } from "../../../store/index.ts";
 
+/** A *pool* holds a project's data, and its *standby* is the node that keeps a copy to take over with. */
 export function needsOf(view: View, row: Standby): Pick<StandbyOrder, "images" | "files"> {
   const specs = standbySpecsOf(view, row);
   const images = specs.flatMap(({ task }) => {

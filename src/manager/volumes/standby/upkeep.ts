@@ -20,7 +20,7 @@ import { listStandbys, standbyStep } from "./orders.ts";
 const patienceMs = 5 * 60_000;
 /** @limit Volumes: time until a standby has its images again after `docker system prune --all` */
 const provideMs = 5 * 60_000;
-/** A node tries a real mount. */
+/** The timeout for asking a candidate node, which tries a real mount to find out whether it can hold a pool. */
 const trialMs = 30_000;
 const askedMax = 10;
 const reasonsMax = 3;
@@ -46,7 +46,10 @@ export class Upkeep {
     this.#modules = modules;
   }
 
-  /** Keeps the row's node while it is fit, and otherwise looks for another. */
+  /**
+   * Keeps the standby's node while it is fit, and otherwise looks for another. A *standby* is a continuously updated
+   * copy of a pool of volumes, whose original is on the node `row.home`.
+   */
   async place(row: Standby, isFull: boolean, signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#modules;
     const node = store.table("node").get(row.nodeId);
@@ -83,7 +86,7 @@ export class Upkeep {
       this.#provided = { key, untilMs: clock.monotonic() + provideMs };
       this.needsFault = "";
     } catch (error) {
-      // The cycles report a standby that is away.
+      // An unreachable standby is reported by the code that sends it the data.
       if (!isKind(error, "Unavailable")) this.needsFault = messageOf(error);
     }
   }

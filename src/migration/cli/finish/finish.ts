@@ -21,7 +21,7 @@ import { createStandIns } from "./stand-ins.ts";
 const migrationPath = "/skep/v1/move";
 const hostsAtOnce = 8;
 const namesMax = 10;
-/** A node looks at its engine every 5 s. */
+/** How long to wait for the nodes to notice that their engines have left. A node checks its engine every 5 s. */
 const noticeMs = 60_000;
 const pollMs = 500;
 
@@ -49,6 +49,7 @@ export const finish = verb({
     if (!migration.Active) return say("No migration is in progress.");
     const journal = await readJournal(skep);
     refuseUnmigrated(migration, journal);
+    // The journal records Docker's nodes and the progress of each group of services. Without it, no host is known.
     if (journal !== undefined) {
       const hosts = await withRepeatedNotice(
         "connecting to the hosts",
@@ -56,7 +57,8 @@ export const finish = verb({
         io,
       );
       const entries = await skep.get<JournalEntry[]>(`${migrationPath}/journal`);
-      // With the copies made, an earlier run has passed the checks and the question, so this run just resumes it.
+      // If Docker's state is backed up already, an earlier run has passed the checks and the prompt, and this one
+      // resumes.
       const isCopied = entries.some(({ Key }) => Key === copiedKey);
       if (!isCopied) await refuseLosses(migration, journal, hosts, flags.force ?? false);
       const question =

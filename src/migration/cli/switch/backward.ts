@@ -29,6 +29,10 @@ import {
   wait,
 } from "./steps.ts";
 
+/**
+ * Each phase lists its steps in order, and `firstOpen` picks the first one that is still due. In a text, `%` stands for
+ * the names of the services.
+ */
 export function nextStepBack(view: GroupView): Step {
   return (
     restoreOverlapping(view) ?? stopExclusive(view) ?? restoreExclusive(view) ?? leaveSkep(view) ?? { kind: "end" }
@@ -44,7 +48,8 @@ function restoreOverlapping(view: GroupView): Step | undefined {
   const open = view.services.filter(({ skep }) => skep?.Ports === "open");
   const parked = overlapping.filter(needsRestoring);
   const isServing = view.services.some(({ skep }) => skep && skep.Ports !== "held");
-  // They may need an exclusive service, such as their database, to become healthy, so that wait ends by itself.
+  // Overlapping services may need an exclusive one, such as their database, to become healthy. That one starts later,
+  // so the wait for their health has a time limit.
   const limitMs = exclusive.length > 0 ? headStartMs : undefined;
   const needsSockets = isServing && parked.some(hasPorts);
   const needsBalancers = isServing && exclusive.length === 0 && overlapping.some(hasPorts);
@@ -85,7 +90,8 @@ function stopExclusive(view: GroupView): Step | undefined {
     ),
     forAny(stopping, (some) => wait("stop in Skep", some, "stopping % in Skep")),
     view.hasContainers && { kind: "disconnect", side: "skep", key: "disconnect" },
-    // Prepared containers keep their bridges, and a host cannot have a fixed subnet twice.
+    // A group with a fixed subnet is removed from Skep altogether. Even its unstarted containers keep their bridge
+    // networks, and a host cannot have the same subnet twice.
     view.stopsFirst && { kind: "remove", services: imported, key: "remove" },
   );
 }

@@ -7,6 +7,7 @@ import { stackIn, stackOf } from "./stacks.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
+/** A `Need` names the grant that a deployer must have for something. One without a grant is only for an admin. */
 export function serviceLabelNeeds(labels: Labels): readonly Need[] {
   return Object.entries(labels).flatMap(([name, text]) => {
     const grant = internalLabels.includes(name) ? "none" : skepLabels.find((label) => label.name === name)?.grant;

@@ -29,7 +29,8 @@ export interface ReplicaUse {
 
 function useChanged(copies: CopyList, nodes: KnownNodes, { writing, replicas, isNeeded }: ReplicaUse): CopyList {
   const known = [...new Set([...nodesWithWrites(copies), ...replicas])].sort();
-  // The host of a removed node may join again, and one such record has the new nodes searched for its copy.
+  // The host of a removed node may join again under a new ID. One record of a removed node stays in the list, which is
+  // enough to have new nodes searched for a copy.
   const removed = known.find((id) => !nodes.get(id));
   const listed = known.filter((id) => id === removed || nodes.get(id));
   const kept = copies.filter(({ nodeId }) => nodeId === removed || nodes.get(nodeId));

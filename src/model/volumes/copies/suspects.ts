@@ -11,7 +11,7 @@ export interface KnownNodes {
 }
 
 /**
- * *Suspects* may be a lost host under a new ID, and so may hold writes that the volume's home lacks. They are the nodes
+ * *Suspects* may be a lost host under a new ID, with writes that the volume's current node lacks. They are the nodes
  * that have joined since the last search. `since`: the time after which their writes would be missing.
  */
 export interface Suspects {
@@ -19,7 +19,7 @@ export interface Suspects {
   readonly since: WallTime | undefined;
 }
 
-/** The row with an unexamined copy on each node that has joined since the data was lost. */
+/** Adds each suspect to the volume's list of copies, as a node that has yet to be asked whether it has the data. */
 export function withSuspects(row: Volume, nodes: KnownNodes): Volume {
   const suspects = suspectsOf(row, nodes);
   if (suspects.nodeIds.length === 0) return row;
@@ -37,14 +37,17 @@ export function withSuspectsExamined(copies: CopyList, { nodeIds, since }: Suspe
   return withExaminations(copies, others, () => since);
 }
 
-/** Records that the list has the current suspects, so that none of them is examined twice. */
+/** Advances `searchedUntil` to the join time of the newest suspect, so that no node is examined twice. */
 export function withSearchAdvanced(row: Volume, nodes: KnownNodes): Volume {
   const joined = unsearchedNodesOf(row, nodes);
   if (row.lostCopy === undefined || joined.length === 0) return row;
   return { ...row, lostCopy: { ...row.lostCopy, searchedUntil: lastJoinOf(joined) } };
 }
 
-/** The row that suspects each node which joins from now on of having writes after `sinceMs`. */
+/**
+ * Records a loss of data, so that each node which joins later is suspected of having writes after `sinceMs`. If an
+ * earlier loss is on record, its time stays.
+ */
 export function withFutureSuspects(row: Volume, nodes: KnownNodes, sinceMs: number): Volume {
   const at = row.lostCopy && millis(row.lostCopy.at) < sinceMs ? row.lostCopy.at : wallTime(sinceMs);
   return { ...row, lostCopy: { at, searchedUntil: lastJoinOf(nodes.all()) } };

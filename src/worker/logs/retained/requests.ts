@@ -28,7 +28,10 @@ import { isOpen, type Origin, requestsSource, type Segment } from "./segment.ts"
 
 /** Lines in one block, so that it stays far below the size that a reader accepts. */
 const blockLines = 500;
-/** A gap without a period. It records that the node has served requests, of which most were only in memory. */
+/**
+ * A *gap* records a period whose requests are missing from the files. One with this origin and no period is only a
+ * marker: it says that the node has served requests at all, since most of them never reach the files.
+ */
 const served: Origin = { serviceId: "", source: requestsSource, taskId: "", slot: 0 };
 
 /** The precision of the time from which a power cut may have cost requests. */
@@ -113,7 +116,8 @@ export class RetainedRequests {
     const { lines, isCut } = newestWithin(inOrder([...recent.lines, ...without(stored, recent.lines)]), request);
     // The periods whose requests were lost in memory when the host stopped.
     const cuts = (await this.#all()).filter((each) => each.loss === "unsaved" && overlaps(each, period));
-    // The leader leaves out a gap that has ended within a minute of the services' start, as a beginning would.
+    // The leader hides a gap that ends within `firstSessionMs` of the services' creation. Adding that time keeps these
+    // gaps visible unless they ended before the services existed.
     const cutMs = (cuts.at(-1)?.toMs ?? 0) + firstSessionMs;
     const known = [
       ...this.#beginning(log, request),

@@ -1,4 +1,4 @@
-// A `StateFile` as JSON in the data directory.
+// Stores a list, such as the firewall's exceptions, as a JSON file in the data directory.
 
 import { mkdir, readFile, rename, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
@@ -16,6 +16,7 @@ export class ListFile<T> implements StateFile<T> {
     this.#log = log;
   }
 
+  // Undefined: the file does not exist. One that cannot be read counts as an empty list.
   async load(): Promise<readonly T[] | undefined> {
     await this.#last;
     try {
@@ -30,6 +31,7 @@ export class ListFile<T> implements StateFile<T> {
     }
   }
 
+  // Writes in the background. After a failure, the next call writes again, even if the list is unchanged.
   save(list: readonly T[]): void {
     const text = JSON.stringify(list);
     if (text === this.#saved) return;

@@ -46,6 +46,7 @@ export class TunnelFiles implements PairFile {
   }
 
   async save(pairs: SavedPairs): Promise<void> {
+    // Retries a failed write of the key. Otherwise this does nothing.
     if (this.#key !== undefined) void this.saveKey(this.#key);
     await this.#write("peers.json", JSON.stringify(pairs));
   }
@@ -62,7 +63,7 @@ export class TunnelFiles implements PairFile {
     }
   }
 
-  /** A bad disk must not hold up the network. The next call repeats a failure. */
+  /** Never rejects, because a bad disk must not hold up the network. The next call retries a failed write. */
   #write(name: string, text: string): Promise<void> {
     if (text === this.#saved.get(name)) return this.#last;
     this.#saved.set(name, text);

@@ -22,7 +22,7 @@ export interface SyncRecord {
   /** What an interrupted sync was about to write or remove. */
   readonly pending: readonly (readonly [string, Entry])[];
   readonly path?: string;
-  /** The copy that was synced last, if that left no conflict. */
+  /** Identifies the version of the project files that was synced last, if that left no conflict. */
   readonly source?: string | undefined;
   readonly owner?: User;
   /** Earlier versions of the files, by which a sync recognizes them in a restored directory. */

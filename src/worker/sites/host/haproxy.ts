@@ -147,8 +147,8 @@ export class Haproxy implements Proxy {
   }
 
   /**
-   * Reloads without the ports. A mere soft stop would close the hop, and so fail the next request on each idle
-   * connection.
+   * Reloads without the ports. A mere soft stop would close the socket between the proxy's two frontends, and so fail
+   * the next request on each idle connection.
    */
   async close(signal: AbortSignal): Promise<void> {
     const { set } = this.#served ?? {};

@@ -15,6 +15,7 @@ export function followRing(controlPath: string, log: AccessLog, afterMs: number)
     rest = lines.pop() ?? "";
     log.add(lines, afterMs);
     if (length < shortChunkBytes) setTimeout(() => socket.resume(), restMs).unref();
+    // Returning false pauses the socket.
     return length >= shortChunkBytes;
   };
   const socket = connect({ path: controlPath, onread: { buffer: new Uint8Array(4 * shortChunkBytes), callback } });

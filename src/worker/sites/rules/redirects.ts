@@ -14,6 +14,7 @@ export function redirectPart({ rules }: RuledSites): RulePart {
   const hasQuery = "{ query -m len gt 0 }";
   return {
     request: [
+      // Looks up the target by service and path. A query is appended with `&` if the target has its own, or with `?`.
       "set-var(txn.moved) var(txn.service),concat(,txn.path),map_str(paths.map)",
       `${redirect("&%[query]")} ${hasQuery} { var(txn.moved) -m sub ? }`,
       `${redirect("?%[query]")} ${hasQuery}`,

@@ -1,6 +1,6 @@
-// Single sign-on: asks a sign-in service about each request, as Traefik's `forwardAuth` does. The question enters the
-// frontend `routes` through the hop. A rule refuses every request that ../lua/sign-in.lua has not marked as admitted, so
-// an error in the script keeps the site closed.
+// The HAProxy rules for single sign-on: they ask a sign-in service about each request, as Traefik's `forwardAuth` does.
+// The question goes through the proxy itself. A rule refuses every request that ../lua/sign-in.lua has not marked as
+// admitted, so an error in the script keeps the site closed.
 
 import { parseSignIn, type SignInAddress } from "../../../model/index.ts";
 import { anyPunctuation, has, refuse } from "../syntax.ts";
@@ -16,11 +16,15 @@ const refusalBytesMax = 32 * 1024;
 export const signInSettings = { cookiesMax, refusalBytesMax, checkSeconds: 5 };
 const cookieVariables = Array.from({ length: cookiesMax }, (_, at) => `sign_in_cookie_${at + 1}`);
 
-/** No client can send a name with `@`, and a process that does not know the address has no site for it. */
+/**
+ * The host name under which the script sends a question, such as `@login.example.com/verify`. No client can send a name
+ * with `@`, and an HAProxy process that does not know the address has no site for it.
+ */
 const questionHost = ({ name, path }: SignInAddress): string => `@${name}${path}`;
 /** With this name, the node has the script check a sign-in address. */
 export const checkHost = "@";
 
+/** The headers that tell a task who has signed in, such as `Remote-User`. Those that a client sends are deleted. */
 const identityHeaders =
   "^(remote-|x-authentik-|x-auth-request-|x-forwarded-(user|email|groups|preferred-username|access-token)$)";
 
@@ -28,7 +32,7 @@ export function signsIn({ sites, rules }: RuledSites): boolean {
   return sites.some(({ hasSignIn }) => hasSignIn) || [...rules.values()].some(({ signIn }) => signIn !== undefined);
 }
 
-/** Whether the request is a question of the script. */
+/** Whether the request is a *question*: the script's own request to the sign-in service about a client's request. */
 export const isQuestion = has("question");
 
 const isOutcome = (outcome: "admitted" | "misspelled" | "preflight" | "page"): string =>
@@ -50,6 +54,7 @@ export function signInPart(ruled: RuledSites): RulePart {
       ...["set-log-level silent", "lua.check-sign-in"].map(
         (each) => `${each} if { var(txn.host) -m str ${checkHost} }`,
       ),
+      // A question gets the real name of the sign-in site, and is then routed like any other request.
       "set-var(txn.question) var(txn.host),map_str(questions.map)",
       `set-var(txn.host) var(txn.question) if ${isQuestion}`,
     ],

@@ -29,10 +29,13 @@ export class PoolMover {
   readonly #modules: PoolMoverModules;
   /** The mounts of each container that is being started. The engine does not list it as running yet. */
   readonly #starts = new Set<readonly string[]>();
-  /** The ends of the switches under way, each with its volume. */
+  /**
+   * The switches under way, each with its volume. A *switch* makes the volume's path lead to the finished copy of its
+   * data.
+   */
   readonly #switches = new Map<Promise<unknown>, string>();
   readonly #recreations = new Semaphore(() => 1);
-  /** Two tasks that share a new volume start at the same time. */
+  /** The moves of `enterAtStart`, by volume. Two tasks that share a new volume and start together share one move. */
   readonly #atStart = new Map<string, Promise<void>>();
 
   constructor(modules: PoolMoverModules) {
@@ -41,6 +44,7 @@ export class PoolMover {
     this.#modules = modules;
   }
 
+  // A *pool* is a file system that can take snapshots, and its *members* are the volumes and directories in it.
   memberOf(id: string): PoolMember | undefined {
     return this.pools.members.find((member) => member.id === id);
   }
@@ -133,7 +137,7 @@ export class PoolMover {
     await end.finally(() => this.#switches.delete(end));
   }
 
-  /** What a pool records about the data, which gets a mark if it has none. */
+  /** What a pool records about the data. A volume gets a *mark*, which tells it from a later one with the same name. */
   async describe(id: string, signal: AbortSignal): Promise<Omit<PoolMember, "pool">> {
     const { engine, files, marks } = this.#modules;
     const known = this.memberOf(id);
@@ -181,7 +185,8 @@ export class PoolMover {
     const { engine, marks, log } = this.#modules;
     const find = async (): Promise<EngineVolume | undefined> => (await engine.describeVolumes(signal, id))[0];
     if (this.memberOf(id)?.labels === undefined || (await find())) return;
-    // A removal through Skep ends first.
+    // This waits for a removal through Skep that is under way. After one, the volume is no member, and is not
+    // recreated.
     await this.pools.repair(id);
     const { labels, mark } = this.memberOf(id) ?? {};
     if (labels === undefined) return;

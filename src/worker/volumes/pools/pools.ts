@@ -8,7 +8,10 @@ import type { StandbyPools } from "../standby/snapshots.ts";
 import type { Step } from "../transfer/files.ts";
 import type { PointCause } from "./points.ts";
 
-/** A volume or a directory whose files are in a pool. */
+/**
+ * A volume or a directory whose files are in a *pool*: a file system whose snapshots, the *restore points*, cover all
+ * its members at once. The member's usual path is a symlink into the pool.
+ */
 export interface PoolMember {
   /** The volume's name, or the directory's path in a mount. */
   readonly id: string;
@@ -48,7 +51,7 @@ export interface PromotedMember extends Omit<PoolMember, "pool"> {
 }
 
 export interface Pools {
-  /** Set by the keeper, for a pool that could fill while its restore points give way. */
+  /** Pauses the tasks that write a pool which could fill up while restore points are being deleted to make space. */
   pauseWriters?: PauseWriters | undefined;
   /** Those whose files are in a pool, or may be after a crash. */
   readonly members: readonly PoolMember[];
@@ -94,13 +97,13 @@ export interface Pools {
 
   /** Flushes the pool, and returns whether it differs from a restore point, by default the newest. */
   hasChanged(pool: string, pointId?: string): Promise<boolean>;
-  /** `whileStill` surrounds the snapshot. If it throws, no point stays. */
+  /** `whileStill` keeps the writers paused, and calls `take` meanwhile. If it throws, no restore point stays. */
   takePoint(
     pool: string,
     cause: PointCause,
     whileStill: (take: () => Promise<void>) => Promise<void>,
   ): Promise<PoolPoint>;
-  /** Runs `work` with the member's directory in a restore point. Throws if the point gave way meanwhile. */
+  /** Runs `work` with the member's directory in a restore point. Throws if the point was deleted meanwhile. */
   withPoint<T>(id: string, pointId: string, work: (path: string) => Promise<T>): Promise<T>;
   /** Copies a directory of `withPoint` into an empty one, or only one path of it. */
   copyTree(source: string, target: string, signal: AbortSignal, only?: Uint8Array): Promise<void>;

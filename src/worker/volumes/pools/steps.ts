@@ -33,13 +33,14 @@ export class PoolSteps {
     this.keeper = new PoolKeeper(modules);
   }
 
-  /** Undefined: the ordinary code carries out the step. */
+  /** Returns undefined if the step is left to the ordinary code, which handles data outside pools. */
   async run(step: Step): Promise<StepResult | undefined> {
     const { mover, volumes } = this.#modules;
     const { order, signal } = step;
     const { volume: id, moveId } = order;
     const ofStandby = order.standby && (await this.#standbys.run(step));
     if (ofStandby) return ofStandby;
+    // This discards only the copy in the pool. The ordinary code then discards its own, even after a failure here.
     if (order.step === TransferStep.DISCARD)
       return mover.pools.discard(id, moveId).then(
         () => undefined,
@@ -47,6 +48,8 @@ export class PoolSteps {
       );
     await mover.repair([id, ...order.companions], signal);
     const member = mover.memberOf(id);
+    // A *member* is a volume or directory in a pool. A set-aside one is old data, whose deletion must wait for this
+    // step.
     if (member?.isAside) this.keeper.postpone(id);
     switch (order.step) {
       case TransferStep.POOL_COPY:
@@ -109,6 +112,7 @@ export class PoolSteps {
     const moveOut = () => mover.moveAtOnce(member.id, "", order.moveId, signal).then(() => undefined);
     switch (order.step) {
       case TransferStep.PREPARE:
+        // A move to this node takes the old copy out of the pool. A backup leaves it there.
         if (!order.isRestore) return order.isSnapshot ? undefined : moveOut();
         return (await mover.pools.installed(member.id, order.moveId)) === undefined ? undefined : { isInstalled: true };
       case TransferStep.SET_ASIDE:

@@ -10,7 +10,10 @@ import type { Reach } from "./reach.ts";
 /** The most previews per stack pattern, without the `previews` grant. */
 const previewsDefault = 10;
 
-/** For the request that makes a preview, and for the removal of a preview that does not exist. */
+/**
+ * Passes for a stack that the credential manages, and for an unused name that matches one of its patterns. It serves
+ * the request that creates a *preview* (a temporary stack), and the removal of a preview that does not exist.
+ */
 export function requireStackOrNewName(reach: Reach, stack: string): void {
   if (reach.manages(stack)) return;
   const { view, rights } = reach;

@@ -108,7 +108,7 @@ export class Cron extends LeaderLoop<LoopModules> {
     if (!activityOf(service).startsTasks) return {};
     const nowMs = this.modules.clock.now();
     const tasks = () => view.table("task").by("service", id);
-    // An earlier release stored the label without a schedule.
+    // The job has the cron label but no stored schedule, as an earlier version of Skep has left it.
     if (!isScheduled(service)) return { row: withSchedule(service, tasks(), { settings, nowMs }) };
     const context = serviceContextOf(view, service, {
       nowMs,

@@ -7,7 +7,10 @@
 import { shell } from "../../pools/host/image.ts";
 import type { Point } from "../../pools/points.ts";
 
-/** `find-new` flushes the pool, and ends its output with the generation. An empty difference has one command. */
+/**
+ * Prints `same` if `live`, the pool's current files, equals the snapshot `$1`. `$2` is the newest restore point, if
+ * any. `find-new` flushes the pool, and ends its output with the generation. An empty difference has one command.
+ */
 const script = `generation() { btrfs subvolume find-new "$1" 9000000000000000000 | sed -n 's/.*marker was //p'; }
   live=$(generation live)
   if [ "$live" -le "$(generation "$1")" ]; then echo same
@@ -18,6 +21,7 @@ const script = `generation() { btrfs subvolume find-new "$1" 9000000000000000000
 
 export interface CheckedPool {
   readonly mountPath: string;
+  /** Stays the same while nothing writes to the pool. Undefined: that cannot be told at the moment. */
   readonly idleStamp: string | undefined;
   points(): Promise<readonly Point[]>;
   pathOf(point: Point): string;

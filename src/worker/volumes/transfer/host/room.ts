@@ -24,6 +24,7 @@ export async function whileRoomIsLeft(
     const { bytes: freeBytes } = await measureFree();
     const takenBytes = beforeBytes - freeBytes;
     beforeBytes = freeBytes;
+    // The free space at the next check if it shrinks as fast again, but no lower than the finished copy would leave it.
     const soonBytes = Math.min(freeBytes, Math.max(endBytes, freeBytes - takenBytes));
     if (takenBytes <= 0 || soonBytes >= copyReserveBytes) return;
     const text = `its volume disk has too little free space for the staging copy: only ${megabytes(freeBytes)} were left`;
