@@ -12,7 +12,7 @@ import { chooseMembers, type Outline } from "./decide/keys.ts";
 import { planStart, type StartPlan } from "./decide/start.ts";
 import { planStop } from "./decide/stop.ts";
 import { loanFor, withLoan } from "./loan.ts";
-import { listMembers, objectName } from "./read/members.ts";
+import { findMembers, objectName } from "./read/members.ts";
 import { readHistory, readState } from "./read/state.ts";
 import type { StartRequest } from "./request.ts";
 
@@ -64,7 +64,7 @@ export async function stopServices(
   context: CommandContext,
 ): Promise<void> {
   const { name } = project;
-  const [members, history] = await allInOrder([listMembers(name, context.client), readHistory(name, context)]);
+  const [members, history] = await allInOrder([findMembers(name, context.client), readHistory(name, context)]);
   if (keys === undefined && members.length === 0) throw new CliError(`nothing found in stack: ${name}`);
   const only = keys && chooseMembers(project, members, keys).map(objectName);
   await applyStop(name, planStop(history, only), context);

@@ -424,7 +424,7 @@ test("a deployer's run cannot ask for more than its service may have", async () 
     { CapabilityAdd: ["CAP_SYS_ADMIN"] },
   ])
     expect(await runSpec(specIn("shop", more))).toBe(403);
-  expect(await (await deployerOf("blog")).runSpec(specIn("shop"))).toBe(403);
+  expect(await (await deployerOf("blog")).runSpec(specIn("shop"))).toBe(404);
 });
 
 test("wrong and unsupported command lines exit with 1, and say what to do", async () => {

@@ -4,7 +4,7 @@ import { containerNameOf, isJob, type PortConfig, type Service, type Task } from
 import { metadataLabels } from "../../../model/index.ts";
 import type { Client } from "../../client.ts";
 import { chooseMembers, keyOf, type Outline } from "../../deploy/decide/keys.ts";
-import { byName, listStackObjects } from "../../deploy/read/members.ts";
+import { byName, listStackObjects, refuseUnseenStack } from "../../deploy/read/members.ts";
 import { CliError } from "../../errors.ts";
 
 export interface Container {
@@ -29,6 +29,7 @@ export async function listContainers(
     listStackObjects(project.name, "services", client, { status: true }),
     listStackObjects(project.name, "tasks", client),
   ]);
+  if (all.length === 0) await refuseUnseenStack(project.name, client);
   const services = byName(all)
     .filter(({ OneOffOf, Spec }) => !OneOffOf || containerNameOf(Spec.TaskTemplate.ContainerSpec?.Labels, 1))
     .sort((a, b) => Number(Boolean(a.OneOffOf)) - Number(Boolean(b.OneOffOf)));

@@ -2,7 +2,7 @@
 
 import { escapeControls, listSome } from "../../../base/index.ts";
 import { keyOf } from "../../deploy/decide/keys.ts";
-import { listMembers } from "../../deploy/read/members.ts";
+import { findMembers } from "../../deploy/read/members.ts";
 import { ignoreCliError, isNotFound } from "../../errors.ts";
 import type { Io } from "../../io.ts";
 import { commandBody, execIn } from "../service/exec.ts";
@@ -29,7 +29,7 @@ export async function exec(call: ComposeCall<typeof execFlags>): Promise<number>
     Env: withValues(command.Env, lookup ?? project.lookup),
     ...(flags.detach && { Detach: true, AttachStdin: false, Tty: false }),
   };
-  const service = (await listMembers(project.name, client)).find(({ Spec }) => keyOf(Spec) === key);
+  const service = (await findMembers(project.name, client)).find(({ Spec }) => keyOf(Spec) === key);
   if (service === undefined) throw notRunning(key);
   return execIn(flags.index ? `${service.ID}.${flags.index}` : service.ID, body, call).catch(async (error: unknown) => {
     if (!isNotFound(error)) throw error;

@@ -22,7 +22,7 @@ import {
 } from "../../../model/index.ts";
 import { filtersParam } from "../../client.ts";
 import { chooseMembers } from "../../deploy/decide/keys.ts";
-import { listMembers } from "../../deploy/read/members.ts";
+import { findMembers } from "../../deploy/read/members.ts";
 import { CliError, ignoreCliError } from "../../errors.ts";
 import { type Listing, renderListing } from "../../format.ts";
 import { warn } from "../../io.ts";
@@ -220,7 +220,7 @@ export async function port(call: ComposeCall<typeof portFlags>): Promise<void> {
 export async function volumes(call: ComposeCall<typeof volumesFlags>): Promise<void> {
   const { flags, args, client, io } = call;
   const project = await findProject(call);
-  const mounts = chooseMembers(project, await listMembers(project.name, client), args).flatMap(({ Spec }) =>
+  const mounts = chooseMembers(project, await findMembers(project.name, client), args).flatMap(({ Spec }) =>
     mountsOf(Spec),
   );
   const { Volumes, Warnings } = await client.get<SwarmVolumeList>("/skep/v1/volumes");

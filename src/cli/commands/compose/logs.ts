@@ -2,7 +2,7 @@
 
 import { containerNameLabel } from "../../../docker/index.ts";
 import { chooseMembers, keyOf, ownerKeyOf } from "../../deploy/decide/keys.ts";
-import { listMembers } from "../../deploy/read/members.ts";
+import { findMembers, listMembers } from "../../deploy/read/members.ts";
 import { CliError } from "../../errors.ts";
 import { retryDuringOutage } from "../../progress/wait.ts";
 import type { LogSource } from "../service/log-lines.ts";
@@ -19,7 +19,7 @@ export async function logs(call: LogsCall): Promise<number> {
   const { index } = flags;
   if (index && args.length !== 1) throw new CliError("--index requires one service to be selected");
   const project = await findProject(call);
-  const existing = await listMembers(project.name, client);
+  const existing = await findMembers(project.name, client);
   const removed = await removedMembers(project.name, existing, args, flags, call);
   // The file no longer has a service that was renamed.
   const services = [

@@ -2,7 +2,7 @@
 
 import { pausedError } from "../../../model/index.ts";
 import { chooseMembers, keyOf } from "../../deploy/decide/keys.ts";
-import { listMembers } from "../../deploy/read/members.ts";
+import { findMembers } from "../../deploy/read/members.ts";
 import { CliError } from "../../errors.ts";
 import { isRunning, listContainers } from "./containers.ts";
 import type { ComposeCall } from "./flags.ts";
@@ -13,7 +13,7 @@ import { setPaused } from "./state.ts";
 export async function pause(call: ComposeCall): Promise<void> {
   const project = await findProject(call);
   const [members, containers] = await Promise.all([
-    listMembers(project.name, call.client),
+    findMembers(project.name, call.client),
     listContainers(project, [], call.client),
   ]);
   const keys = chooseMembers(project, members, call.args).map(({ Spec }) => keyOf(Spec));

@@ -6,7 +6,7 @@ import { type Query } from "../../client.ts";
 import { untilServicesStop } from "../../deploy/apply/removal.ts";
 import { changeStack } from "../../deploy/apply/state.ts";
 import { chooseMembers } from "../../deploy/decide/keys.ts";
-import { listMembers, objectName } from "../../deploy/read/members.ts";
+import { findMembers, objectName } from "../../deploy/read/members.ts";
 import type { StartRequest } from "../../deploy/request.ts";
 import { startServices, stopServices } from "../../deploy/state.ts";
 import { CliError } from "../../errors.ts";
@@ -29,7 +29,7 @@ export async function kill(call: ComposeCall<typeof killFlags>): Promise<void> {
   } = call;
   if (signal !== undefined && !isSignal(signal)) throw new CliError(`invalid signal: ${signal}`);
   const project = await findProject(call);
-  const all = chooseMembers(project, await listMembers(project.name, client), call.args);
+  const all = chooseMembers(project, await findMembers(project.name, client), call.args);
   const stops = ({ Spec }: Service): boolean =>
     signal === undefined ||
     ["KILL", signalName(Spec.TaskTemplate.ContainerSpec?.StopSignal ?? "TERM")].includes(signalName(signal));
@@ -53,7 +53,7 @@ function signalName(signal: string): string {
 
 export async function setPaused(action: "pause" | "unpause", call: ComposeCall): Promise<void> {
   const project = await findProject(call);
-  const chosen = chooseMembers(project, await listMembers(project.name, call.client), call.args);
+  const chosen = chooseMembers(project, await findMembers(project.name, call.client), call.args);
   await signalAll(chosen, action === "pause" ? "Pausing" : "Unpausing", { action }, call);
 }
 

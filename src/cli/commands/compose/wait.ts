@@ -1,7 +1,7 @@
 // `skep compose wait`
 
 import { chooseMembers } from "../../deploy/decide/keys.ts";
-import { listMembers } from "../../deploy/read/members.ts";
+import { findMembers } from "../../deploy/read/members.ts";
 import { CliError } from "../../errors.ts";
 import { type Container, targetOf } from "./containers.ts";
 import { down } from "./down.ts";
@@ -13,7 +13,7 @@ import { findProject } from "./project.ts";
 export async function wait(call: ComposeCall<typeof waitForExitFlags>): Promise<number> {
   const { flags, args, client, io } = call;
   const project = await findProject(call);
-  const ids = chooseMembers(project, await listMembers(project.name, client), args).map(({ ID }) => ID);
+  const ids = chooseMembers(project, await findMembers(project.name, client), args).map(({ ID }) => ID);
   const watcher = new ExitWatcher(project, call);
   const chosen = (await watcher.poll()).containers.filter(({ service, task }) => task.ID && ids.includes(service.ID));
   if (chosen.length === 0) throw new CliError(`no containers for project "${project.name}"`);

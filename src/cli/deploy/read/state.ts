@@ -10,7 +10,7 @@ import type { ProjectState } from "../decide/facts.ts";
 import type { Outline } from "../decide/keys.ts";
 import { readRecord } from "../record.ts";
 import type { StartRequest } from "../request.ts";
-import { listMembers, listStackObjects } from "./members.ts";
+import { findMembers, listStackObjects } from "./members.ts";
 
 export async function readState(
   { name, services }: Outline,
@@ -19,7 +19,7 @@ export async function readState(
 ): Promise<ProjectState> {
   const { client } = context;
   const [members, history, declared] = await allInOrder([
-    listMembers(name, client),
+    findMembers(name, client),
     readHistory(name, context),
     services ?? (command === "compose" ? readRecord(name, client).then((record) => record.services) : new Map()),
   ]);
