@@ -113,8 +113,10 @@ test("a revoked credential learns nothing about container names", async () => {
     return "status" in response ? response.status : "engine";
   };
   const statuses = async () => [await statusOf("twice"), await statusOf("foreign"), await statusOf("shop-web-1")];
-  // Every role may read these names in the services' labels.
-  expect((await deployer("service inspect shop_db")).out).toContain('"skep.stack.container-name": "twice"');
+  // The names of other stacks get the answer of a name that nobody has.
+  const unknown = await statusOf("unknown");
+  expect(await statuses()).toEqual([unknown, 404, unknown]);
+  await skep("access update --stack-add shop --stack-add wiki blog");
   expect(await statuses()).toEqual([409, 404, 200]);
   await skep("access revoke blog");
   expect([...(await statuses()), await statusOf("unknown")]).toEqual([401, 401, 401, 401]);

@@ -252,7 +252,8 @@ test("viewers and deployers read the figures, and bad ranges are refused", async
   const { cluster, skep } = await withWeb({ managers: 1, hosts: 1 });
   for (const [name, role, stacks] of [
     ["guest", AccessRole.VIEWER, []],
-    ["ci", AccessRole.DEPLOYER, ["other"]],
+    ["ci", AccessRole.DEPLOYER, []],
+    ["freelancer", AccessRole.DEPLOYER, ["other"]],
   ] as const) {
     const { control } = cluster.leading ?? expect.unreachable();
     const request = { name, rights: { role, stacks, grants: [] }, validMs: 1e9, publicKey: name, serverNames: [] };
@@ -260,8 +261,10 @@ test("viewers and deployers read the figures, and bad ranges are refused", async
     const other = commandLineOf(cluster, {
       caller: { kind: "remote", address: "10.0.0.9", name, credentialId: credential.id },
     });
-    for (const line of ["service stats --since 1h", "node stats --since 1h"])
-      expect(await other(line), `${name}: ${line}`).toEqual(await skep(line));
+    expect(await other("node stats --since 1h"), name).toEqual(await skep("node stats --since 1h"));
+    const services = await other("service stats --since 1h");
+    if (stacks.length === 0) expect(services, name).toEqual(await skep("service stats --since 1h"));
+    else expect(services.out).not.toContain("web");
   }
   expect((await skep("node stats --until 1h")).err).toContain("--until needs --since");
   expect((await skep("site ls --since 1h --until 2h")).err).toContain("--since must be before --until");

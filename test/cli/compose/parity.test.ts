@@ -12,7 +12,7 @@ const specOf = async (skep: Project["skep"]) => JSON.parse((await skep("service 
 // https://github.com/docker/compose/issues/9211, https://github.com/docker/compose/issues/10907,
 // https://github.com/docker/compose/issues/10077, https://github.com/docker/compose/issues/14001
 test("the labels describe the file, and their hash is that of config", async () => {
-  const { skep, deployerOf } = await startProject();
+  const { skep, viewerOf } = await startProject();
   const compose = async (line: string, value = 1) => {
     const text = `name: shop\nservices: {db: {image: db}, ${web("depends_on: [db], env_file: a.env")}}`;
     return (await skep(`compose ${line}`, { files: { "compose.yaml": text, "a.env": `A=${value}` } })).out.trim();
@@ -29,7 +29,7 @@ test("the labels describe the file, and their hash is that of config", async () 
     );
   }
   expect((await skep("network inspect shop_default")).out).toContain('"com.docker.compose.network": "default"');
-  expect((await specOf(await deployerOf("other"))).Labels[metadataLabels.hash]).toBe(hiddenValue);
+  expect((await specOf(await viewerOf("shop"))).Labels[metadataLabels.hash]).toBe(hiddenValue);
 });
 
 test("neither another checkout nor missing labels update a service", async () => {

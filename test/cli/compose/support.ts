@@ -20,6 +20,24 @@ export async function startProjectOn(options: SimClusterOptions, ...lines: reado
     };
   const skep = userOf(commandLineOf(cluster, { registry }));
   const rowOf = (key: string) => [...cluster.store.table("service").by("name", `shop_${key}`)][0];
+  const userWith = async (role: AccessRole, stack: string) => {
+    const { control } = cluster.leading ?? expect.unreachable();
+    const rights = { role, stacks: [stack], grants: [] };
+    const request = { name: stack, rights, validMs: 1e9, publicKey: stack, serverNames: [] };
+    const { credential } = await cluster.do(control.credentials.create(control.requestId(), request));
+    const caller = { kind: "remote", address: "10.0.0.9", name: stack, credentialId: credential.id } as const;
+    const transport = transportOf(cluster, false, caller);
+    const runSpec = async (Spec: object, Container?: object) => {
+      const call = {
+        method: "POST",
+        path: "/skep/v1/services/shop_db/run-spec",
+        headers: { "Content-Type": "application/json" },
+        body: JSON.stringify({ Cmd: ["sh"], Spec, Container }),
+      };
+      return (await cluster.do(transport({ kind: "unix", path: "" }, call))).status;
+    };
+    return Object.assign(userOf(commandLineOf(cluster, { registry, caller })), { runSpec });
+  };
   return {
     cluster,
     state,
@@ -38,23 +56,7 @@ export async function startProjectOn(options: SimClusterOptions, ...lines: reado
     tasks: (key: string) => cluster.running(`shop_${key}`).map(({ taskId }) => taskId),
     allTasks: (key: string) => [...cluster.store.table("task").by("service", rowOf(key)?.id ?? "")].map(({ id }) => id),
     buildOf: (key: string) => cluster.running(`shop_${key}`)[0]?.image.at(-1),
-    deployerOf: async (stack: string) => {
-      const { control } = cluster.leading ?? expect.unreachable();
-      const rights = { role: AccessRole.DEPLOYER, stacks: [stack], grants: [] };
-      const request = { name: stack, rights, validMs: 1e9, publicKey: stack, serverNames: [] };
-      const { credential } = await cluster.do(control.credentials.create(control.requestId(), request));
-      const caller = { kind: "remote", address: "10.0.0.9", name: stack, credentialId: credential.id } as const;
-      const transport = transportOf(cluster, false, caller);
-      const runSpec = async (Spec: object, Container?: object) => {
-        const call = {
-          method: "POST",
-          path: "/skep/v1/services/shop_db/run-spec",
-          headers: { "Content-Type": "application/json" },
-          body: JSON.stringify({ Cmd: ["sh"], Spec, Container }),
-        };
-        return (await cluster.do(transport({ kind: "unix", path: "" }, call))).status;
-      };
-      return Object.assign(userOf(commandLineOf(cluster, { registry, caller })), { runSpec });
-    },
+    deployerOf: (stack: string) => userWith(AccessRole.DEPLOYER, stack),
+    viewerOf: (stack: string) => userWith(AccessRole.VIEWER, stack),
   };
 }
