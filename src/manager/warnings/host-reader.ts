@@ -84,8 +84,11 @@ async function diskFinding(node: Node, { pastUsage, time }: HostSources): Promis
   });
   const [soonest] = verdicts
     .flatMap(({ verdict, ...rest }) => (typeof verdict === "object" ? { ...rest, ...verdict } : []))
-    // If Skep's directory and the engine's share a disk, the engine's is the likelier cause.
-    .sort((a, b) => Number(a.disk.Use === "skep") - Number(b.disk.Use === "skep") || a.fullInMs - b.fullInMs);
+    // If Skep's directory and the engine's share a disk, which their sizes suggest, the engine's is the likelier cause.
+    .filter(
+      (each, _, all) => each.disk.Use !== "skep" || all.every((other) => other === each || other.total !== each.total),
+    )
+    .sort((a, b) => a.fullInMs - b.fullInMs);
   if (soonest) return () => diskText(node, soonest);
   return verdicts.length > 0 && verdicts.every(({ verdict }) => verdict === "end") ? "end" : undefined;
 }

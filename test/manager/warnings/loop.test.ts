@@ -23,17 +23,18 @@ test("a busy CPU and a filling disk are worded once, renewed after half an hour,
       valueAt((sinceMs + at * stepMs - startMs) / hourMs),
     );
   const isWorker = (id: string) => control.view.table("node").get(id)?.description?.hostname === "h2";
+  const sizes = { skep: 100, engine: 100 };
   const pastUsage = {
     host: async (id: string, range: PastRange) => ({
       CPUShare: column(range, (hours) => (hours > -1.5 && isWorker(id) ? 0.99 : 0.1)),
       MemoryShare: column(range, () => 0.5),
     }),
     disks: async (id: string, range: PastRange) => ({
-      Disks: ["skep", "engine"].map((Use) => ({
+      Disks: Object.entries(sizes).map(([Use, size]) => ({
         Use,
         Path: `/var/lib/${Use}`,
         UsedBytes: column(range, (hours) => (isWorker(id) ? 80 + hours / 2 : 10) * gib),
-        TotalBytes: column(range, () => 100 * gib),
+        TotalBytes: column(range, () => size * gib),
       })),
     }),
   };
@@ -58,6 +59,10 @@ test("a busy CPU and a filling disk are worded once, renewed after half an hour,
   expect(store.version).toBe(version);
   await clock.advance(3 * 60_000);
   expect(store.version).toBe(version + 1);
+  // Skep's directory on a smaller disk of its own fills first.
+  sizes.skep = 90;
+  await clock.advance(31 * 60_000);
+  expect((await messages()).at(-1)).toMatch(/\/var\/lib\/skep will be full in 1\d hours/);
   await setTo("off");
   await clock.advance(1_000);
   expect([...store.table("node").all()].flatMap(({ warnings }) => warnings)).toEqual([]);
