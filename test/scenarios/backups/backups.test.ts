@@ -551,6 +551,7 @@ describe("the proof of a backup", () => {
     for (const downloads of ["restore", "", "", "", "restore"]) expect(await w.week()).toBe(downloads);
     expect(await tested()).toMatch(/^(\d+ seconds ago\n){2}$/);
     expect((await w.skep("backup update --verify no")).err).toContain("--verify must be one of restore, read, off");
+    expect((await w.skep("backup update")).err).toContain("give --checkouts, --schedule or --verify");
     await w.skep("backup update --verify off");
     await w.init("/mnt/other");
     expect([await w.week(), await w.problems()]).toEqual(["", []]);

@@ -34,9 +34,10 @@ export const update = verb({
     const { schedule: Schedule } = flags;
     const Checkouts = flags.checkouts === undefined ? undefined : flags.checkouts === "on";
     if (Checkouts === false && flags.checkouts !== "off") throw new CliError("--checkouts must be on or off");
-    // Either --verify has an invalid value, or none of the three flags was given.
-    if (Verify === undefined && (flags.verify !== undefined || (Checkouts ?? Schedule) === undefined))
+    if (Verify === undefined && flags.verify !== undefined)
       throw new CliError(`--verify must be one of ${verifyModes.join(", ")}`);
+    if ((Verify ?? Checkouts ?? Schedule) === undefined)
+      throw new CliError("nothing to update: give --checkouts, --schedule or --verify");
     await client.post("/skep/v1/backups/update", { body: { Verify, Checkouts, Schedule } });
     if (Schedule) io.stdout.write(`Skep will back up the volumes without a label on the schedule ${Schedule} (UTC).\n`);
     if (Verify) io.stdout.write(`${outcomes[Verify]}\n`);
