@@ -115,10 +115,11 @@ function sliceOf(value: unknown, ...bounds: readonly unknown[]): unknown {
   if (typeof value !== "string" && !Array.isArray(value))
     throw new Error(`can't slice item of type ${typeName(value)}`);
   if (bounds.length > 3) throw new Error(`too many slice indexes: ${bounds.length}`);
-  const length = value.length;
-  const [from = 0, to = length] = bounds.map((bound) => position(bound, length + 1));
+  // Go counts a string in bytes, as `len` and `index` do.
+  const items = typeof value === "string" ? Buffer.from(value) : value;
+  const [from = 0, to = items.length] = bounds.map((bound) => position(bound, items.length + 1));
   if (from > to) throw new Error(`invalid slice index: ${from} > ${to}`);
-  return value.slice(from, to);
+  return Array.isArray(items) ? items.slice(from, to) : items.toString("utf8", from, to);
 }
 
 function callValue(callee: unknown, ...args: readonly unknown[]): unknown {

@@ -50,6 +50,7 @@ describe("a template prints the same as docker --format (recorded from docker 28
     ],
     ['{{html "<a>"}}{{js "a\'"}}{{urlquery "a b"}}', "&lt;a&gt;a\\'a+b"],
     ["{{slice .Name 1 2}}", "e"],
+    ['{{slice "naïve" 2 (len "naïve")}}', "ïve"],
     ["{{.Name}}}}", "web}}"],
     ["{{with $x := .Name}}{{$x}}{{end}}{{/* c */}}", "web"],
     ["{{- .Name -}}  x", "webx"],
