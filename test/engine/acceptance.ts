@@ -303,6 +303,13 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
       expect((await inspected(id)).ports).toEqual([]);
     });
 
+    acceptanceTest("a container publishes one number for both TCP and UDP", async () => {
+      const bindings = { "53/tcp": [{ HostPort: "18053" }], "53/udp": [{ HostPort: "18053" }] };
+      const { ports } = await inspected(await started("both", publishing(bindings)));
+      for (const protocol of ["tcp", "udp"])
+        expect(ports).toContainEqual({ protocol, targetPort: 53, publishedPort: 18_053 });
+    });
+
     acceptanceTest("a port in use fails the start, and is free again after its container exits", async () => {
       const bindings = { "80/tcp": [{ HostPort: "18081" }] };
       const holder = await started("holder", publishing(bindings));

@@ -27,7 +27,8 @@ export function allocatePorts(
     const { protocol, targetPort } = parseTarget(target);
     for (const { HostIp, HostPort } of bindings) {
       const isFree = (port: number): boolean =>
-        !isTaken(portKey({ protocol, publishedPort: port })) && !ports.some((each) => each.publishedPort === port);
+        !isTaken(portKey({ protocol, publishedPort: port })) &&
+        !ports.some((each) => each.protocol === protocol && each.publishedPort === port);
       if (HostPort === "" || HostPort === "0") next = firstFree(next, isFree);
       const publishedPort = Number(HostPort) || next;
       if (!isFree(publishedPort)) throw portInUseError(name, publishedPort);
