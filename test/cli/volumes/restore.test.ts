@@ -2,7 +2,7 @@
 
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { frameOf } from "../../../src/base/index.ts";
 import { type HttpTransport, runCli } from "../../../src/cli/index.ts";
@@ -44,7 +44,7 @@ const oldComment = `comment=skep-volume-1:${Buffer.from('{"labels":{"volume":"x"
 async function restore(archive: Buffer, flags: readonly string[] = [], typed?: string, isTerminal = true) {
   const sent: Uint8Array[] = [];
   let close = (): void => {};
-  const closed = new Promise<void>((resolve) => (close = resolve));
+  const closed = new Promise<void>((done) => (close = done));
   async function* frames(): Bytes {
     yield frameOf(archiveFrames.progress, Buffer.from(JSON.stringify({ ID: "r", Step: "preparing" })));
     await closed;
@@ -116,3 +116,16 @@ test.each([
   expect(await restore(archive, [], typed, false)).toEqual({ exit: 0, err, out: "data\n", sent: archive });
   expect(await restore(await backup("prod", "none")(), [], typed, false)).toMatchObject({ exit: 1 });
 });
+
+test.each(["data", "./data", resolve("data")])(
+  "%s is not restored elsewhere while its node may still run",
+  async (name) => {
+    const Home = { Hostname: "h1", State: "down" };
+    const records = ["data", resolve("data")].map((Name) => ({ Name, Home }));
+    const io = fakeIo({
+      transport: daemon((_, path) => answer(path.includes("/volume-records") ? 200 : 500, records)),
+    });
+    expect(await runCli(["volume", "restore", "--node", "h2", name], io)).toBe(1);
+    expect(io.err()).toContain("Power off h1, then confirm with --yes");
+  },
+);
