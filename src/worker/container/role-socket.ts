@@ -31,11 +31,15 @@ const linkBytesMax = 100;
 interface SocketTask {
   readonly id: string;
   readonly name: string;
-  /** Names the directory that the container mounts. */
+  /**
+   * The task that created the container. After `compose restart`, a new task takes over its predecessor's container,
+   * which still mounts the directory with this name.
+   */
   readonly creatorId?: string;
 }
 
 interface Modules {
+  /** The node's other tasks. */
   readonly neighbours?: { usesFilesOf(creatorId: string): boolean };
   readonly engine: Pick<Engine, "link">;
   /** Undefined: the engine is on another host. */

@@ -62,7 +62,8 @@ const movePath = (id: string): string => `/skep/v1/volumes/${segment(id)}/move`;
 
 /**
  * The volumes or directories to move. Skep ties each one with data to a node, its *home*. If `./data` has no home, but
- * `./data/db` and `./data/cache` have, then `./data` stands for those two.
+ * `./data/db` and `./data/cache` have, then `./data` stands for those two. Directories that no service uses are left
+ * out. If `./data` or a directory above it has a home, it stands for itself.
  */
 async function homesAt(id: string, client: Client): Promise<readonly string[]> {
   const records = isDirectoryPath(id) ? await fetchVolumeRecords(client) : [];

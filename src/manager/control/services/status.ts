@@ -69,7 +69,8 @@ function countServedNodes(view: View, spec: ServiceSpec, tasks: readonly Task[])
   };
   return [...Map.groupBy(own, ({ nodeId }) => nodeId).values()].filter((slot) => {
     if (isJob(spec) && slot.some((task) => stateOf(task) === TaskState.COMPLETE)) return false;
-    // As in Docker, a node that is down needs no task. But the outcome of a job's only attempt is still open.
+    // A task on a node that is down is wanted, but not active: as in Docker, such a node needs no task. `isLost` marks
+    // the task of a job that runs at most once. Its node counts, because the outcome is still open.
     if (slot.some(isWanted)) return slot.some((task) => isActive(task) || task.outage?.isLost);
     // No task is meant to run here. The node still counts if its newest task failed and the node is eligible, so that
     // the failure shows as a missing task.

@@ -20,11 +20,11 @@ export interface BalancerInterface {
   /** The virtual addresses of the network's services, and its gateway. The interface answers ARP for them. */
   readonly vips: ReadonlySet<string>;
   /**
-   * Addresses of this node's tasks that no container has. The interface takes their packets. It refuses the packets
-   * unless the address has a frontend.
+   * Addresses of this node's tasks that no container has, such as that of a task that has ended. The interface takes
+   * their packets. It refuses the packets unless the address has a frontend.
    */
   readonly proxyAddresses: ReadonlySet<string>;
-  /** Proxy addresses for which the kernel has only a part of the entries. */
+  /** Proxy addresses for which the kernel has either the route or the bridge entry, but not both. */
   readonly partialProxyAddresses?: readonly string[];
   /** Set when the network's tasks may leave through the uplink. */
   readonly isOutbound?: true;
@@ -84,7 +84,7 @@ export type BalancerChange =
    */
   | { readonly kind: "balance"; readonly from: BalancerRules | undefined; readonly to: BalancerRules };
 
-/** Stands for the uplink in the frontend of an alias. No network has this VXLAN id. */
+/** Stands for the uplink in a frontend for host ports (see host-ports/tables.ts). No network has this VXLAN id. */
 export const uplinkVni = 0;
 
 /** The frontend for an address in one network. */

@@ -23,7 +23,8 @@ export function withoutForeignNames(json: string, whole: View, limited: View, se
   return json.replace(word, (match, noun: string | undefined, text: string) => {
     const name = all.has(text) ? text : ownerOf(text);
     if (!all.has(name) || own.has(name) || isKnown(name)) return match;
-    // A stack may be called `data` or `80`, which is a name only after its noun.
+    // A stack may be called `data` or `80`, which is a name only after its noun. Only a real noun has a space:
+    // the first group also matches a `\n`.
     const isPlainWord = /^([a-z]+|[\d.e-]+)$/i.test(text) && !noun?.includes(" ");
     return isPlainWord ? match : `${noun ?? ""}${hiddenValue}`;
   });
