@@ -84,7 +84,8 @@ function verbText(spec: Spec, value: unknown): string | undefined {
     case "bigint":
       return integerText(spec, Number(value));
     case "number":
-      return Number.isInteger(value) ? integerText(spec, value) : floatText(spec, value);
+      // JSON does not tell 2.0 from 2, so a whole number takes the verbs of both types.
+      return (Number.isInteger(value) ? integerText(spec, value) : undefined) ?? floatText(spec, value);
     default:
       return undefined;
   }

@@ -37,6 +37,7 @@ describe("a template prints the same as docker --format (recorded from docker 28
   it.each([
     ["{{.ID}} {{.Name}}", "mzpgwbbl6lm4 web"],
     ['{{.Name | printf "%d"}}', "%!d(string=web)"],
+    ['{{printf "%.1f %.1f" 2.0 2.26}}', "2.0 2.3"],
     ["{{index .Name 0}}", "119"],
     ["{{len .Name}}", "3"],
     ['{{print nil 1 "a" 2 3.5 true}}', "<nil> 1a2 3.5 true"],
