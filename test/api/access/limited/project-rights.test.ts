@@ -38,7 +38,7 @@ test("the credentials of the guide deploy a site and watch it", async () => {
   expect((await ok("client", "service inspect shop_web")).out).toContain("OWNER=[hidden by role]");
   expect((await skep("client", "shop down")).err).toContain("needs the role deployer");
   expect((await skep("freelancer", "blog down")).err).toContain("you may not deploy or change the stack blog");
-  expect((await skep("freelancer", "blog cp db:/etc/passwd .")).err).toContain('service "db" is not running');
+  expect((await skep("freelancer", "blog cp db:/etc/passwd .")).err).toContain("blog is not one of your stacks");
   for (const user of ["client", "freelancer"])
     expect((await ok(user, "__complete service ps ")).out.match(/\w+_\w+/g)?.sort()).toEqual(["shop_db", "shop_web"]);
   await ok("admin", "access update --grant-rm logs client");
