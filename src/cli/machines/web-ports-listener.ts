@@ -22,11 +22,12 @@ export async function listenForTest(host: string, ports: readonly number[]): Pro
         taken.push(port);
       });
     }
-    const stop = (): void => {
-      for (const server of servers) server.close();
+    // The next listener goes on as soon as its connection ends, so the control socket must be free by then, too.
+    const control = net.createServer(() => {
+      for (const server of [...servers, control]) server.close();
       process.exit(0);
-    };
-    if (ports.length > 0) await once(net.createServer(stop).listen(controlPath), "listening");
+    });
+    if (ports.length > 0) await once(control.listen(controlPath), "listening");
     process.stdout.write(`${JSON.stringify(taken)}\n`);
   } catch (error) {
     process.stdout.write(`${(error as Error).message}\n`, () => process.exit(1));
