@@ -105,7 +105,7 @@ test.each([
       write(fileOf(id), id === "paused" ? frozen : thawed);
     });
     const states = () => ids.map((id) => readFileSync(fileOf(id), "utf8"));
-    const own = freeze(["running", "paused"], root);
+    const own = freeze(["running", "paused", ""], root);
     expect(states()).toEqual([frozen, frozen, thawed]);
     thaw(own, root);
     expect(states()).toEqual([thawed, frozen, thawed]);

@@ -29,8 +29,8 @@ export function thaw(files: readonly string[], root = ""): void {
 function controlFileOf(cgroups: string, containerIds: readonly string[]): string | undefined {
   const { line, root, file } = version1.line.test(cgroups) ? version1 : version2;
   const steps = line.exec(cgroups)?.[1]?.split("/") ?? [];
-  // An init system in the container moves itself further down.
-  const own = steps.findIndex((step) => containerIds.some((id) => step.includes(id)));
+  // An init system in the container moves itself further down. An empty id would match every process of the host.
+  const own = steps.findIndex((step) => containerIds.some((id) => id !== "" && step.includes(id)));
   return own < 0 ? undefined : `${root}${steps.slice(0, own + 1).join("/")}/${file}`;
 }
 
