@@ -41,7 +41,9 @@ test.each([false, true])(
         expect(await ci.deploy(`${flags}${stack}`, file)).toMatchObject(refused("permission denied"));
       for (const line of [`stack rm --auto 9 ${stack}`, `stack rm ${stack}`])
         expect(await ci.skep(line), line).toMatchObject(refused("permission denied"));
-      expect(await ci.skep(`stack stop ${stack}`)).toMatchObject(refused("nothing found"));
+      expect(await ci.skep(`stack stop ${stack}`)).toMatchObject(
+        refused(stack === "shop" ? "permission denied" : "nothing found"),
+      );
       for (const verb of ["logs", "rm", "inspect"])
         expect(await ci.skep(`service ${verb} ${stack}_web`), verb).toMatchObject(refused(`${stack}_web`));
     }
