@@ -15,6 +15,7 @@ export interface Version {
   readonly cache?: number;
   readonly migration?: string;
   readonly dbLabels?: string;
+  readonly webLabels?: string;
 }
 
 export const composeFile = ({
@@ -23,6 +24,7 @@ export const composeFile = ({
   cache = 1,
   migration = "sleep 1",
   dbLabels = "",
+  webLabels = "",
 }: Version) => `name: shop
 services:
   db:
@@ -38,6 +40,7 @@ services:
   web:
     image: web:${web}
     depends_on: [db]
+    deploy: {labels: {${webLabels}}}
     ${migration && `pre_start: [{command: '${migration}'}]`}
 networks: {storage: , apart: }
 volumes: {rows: , uploads: }

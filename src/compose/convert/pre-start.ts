@@ -24,8 +24,8 @@ import type { Value } from "./value.ts";
 
 /** @limit Stacks: `pre_start` steps of a service */
 const stepsMax = 20;
-/** These labels limit what the inherited mounts allow: a move of the data, and the rights of Docker's socket. */
-const mountLabels: readonly string[] = ["skep.data", "skep.socket"];
+/** These labels apply to the inherited mounts: a move of the data, its restore point, and the rights of Docker's socket. */
+const mountLabels: readonly string[] = ["skep.data", "skep.restore-point", "skep.socket"];
 
 /** The jobs of the service's steps in their order, and then the service. */
 export function withPreStart(key: string, owner: StackService, scope: Scope): readonly StackService[] {

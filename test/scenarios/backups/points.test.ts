@@ -199,6 +199,12 @@ test.each([
   );
 });
 
+test("a service's skep.restore-point=off also applies to its pre_start steps", async () => {
+  const shop = await startShop();
+  shop.breakTarget();
+  await shop.ok(shop.deploy({ ...ruinous, webLabels: "skep.restore-point: 'off'" }));
+});
+
 test("the deploy does not wait for the upload, and a rollback with data does", async () => {
   const shop = await startShop();
   shop.breakTarget("saveDirectory", 300_000);
