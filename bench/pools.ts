@@ -103,9 +103,17 @@ async function measureProjects(hosts: Hosts): Promise<void> {
     await timed("backup with 1% changed, s", "restic", host, () => restic("backup", disk.volumePath));
     note("the same, CPU s", "restic", cpuSeconds);
   }
+  let release = 0;
+  for (const _ of rounds)
+    for (const project of saved)
+      for (const point of ["off", "on"]) {
+        await writeFiles(project, 100);
+        const migrate = () => deploy(project, ++release, { "skep.restore-point": point });
+        await timed(`deploy with 1% changed, restore point ${point}, s`, project.name, host, migrate);
+      }
   for (const round of rounds) {
     for (const project of saved) {
-      await deploy(project, round);
+      await deploy(project, ++release);
       const startTime = `${bin}/psql -At -U postgres -h ${project.volumePath} -c "select pg_postmaster_start_time()"`;
       const before = await project.sh(startTime);
       let command: Promise<unknown> | undefined;
