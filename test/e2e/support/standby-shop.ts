@@ -67,6 +67,14 @@ export class StandbyShop {
     await this.skep("compose up -d --wait");
   }
 
+  /** Adds files that make a full copy stand out: large ones to the volume, and up to 50,000 uploads. */
+  async addBallast(host: Host, megabytes: number): Promise<void> {
+    const file = `${host.directory}/docker/volumes/shop_data/_data/ballast${megabytes}`;
+    const script = `for n in $(seq ${megabytes / 50}); do head -c 50M /dev/urandom > ${file}-$n; sleep 0.5; done
+      cd /srv/shop/uploads; mkdir ${megabytes}; cd ${megabytes}; seq ${Math.min(megabytes * 50, 50_000)} | xargs touch; sync -f .`;
+    await host.exec(["bash", "-ec", script], { timeoutMs: 200_000 + 50 * megabytes });
+  }
+
   /** The orders in the database. */
   async orders(): Promise<readonly number[]> {
     const { stdout } = await this.manager.skep(["service", "exec", "shop_db", "psql", "-At", "-c", ids]);

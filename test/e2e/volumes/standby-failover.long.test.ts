@@ -12,6 +12,7 @@ import { StandbyShop, shopVolumes } from "../support/standby-shop.ts";
 import { startSwarm } from "../support/swarm.ts";
 
 const rounds = Number(process.env["SKEP_FAILOVERS"] ?? scaled({ release: 1, soak: 10 }));
+const megabytes = Number(process.env["SKEP_STANDBY_MB"] ?? 50);
 let hosts: Hosts;
 let shop: StandbyShop;
 
@@ -94,13 +95,19 @@ async function longestGapMs(disturb: (home: Host, standby: Host) => Promise<void
 }
 
 onRealHosts(...needs(["btrfs", "rsync", "postgres"], "a failover", { timeout: 400_000 * rounds }), () => {
-  beforeAll(async () => {
-    hosts = await startHosts(3, { images: [postgresWithClients] });
-    await Promise.all(hosts.all.map((host) => PooledProject.mountSrv(host)));
-    await startSwarm(hosts, { managers: 3 });
-    shop = new StandbyShop(hosts);
-    await shop.up("failover");
-  }, 300_000);
+  beforeAll(
+    async () => {
+      hosts = await startHosts(3, { images: [postgresWithClients] });
+      await Promise.all(hosts.all.map((host) => PooledProject.mountSrv(host)));
+      await startSwarm(hosts, { managers: 3 });
+      shop = new StandbyShop(hosts);
+      await shop.up("failover");
+      const { home, standby } = await untilArmed();
+      await shop.addBallast(home, megabytes);
+      await shop.untilStandby(standby);
+    },
+    300_000 + 50 * megabytes,
+  );
   afterAll(() => hosts?.end(), 120_000);
 
   test("does not follow a lost quorum, a restart of the daemon or a killed guard, which freeze nothing", async () => {

@@ -37,16 +37,6 @@ async function start(homeNumber: 1 | 2): Promise<readonly [home: Host, standby: 
   return [home, standby];
 }
 
-/** Adds files that make a full copy stand out. */
-function addBallast(host: Host, megabytes: number): Promise<string> {
-  const file = `${host.directory}/docker/volumes/shop_data/_data/ballast${megabytes}`;
-  return shop.sh(
-    host,
-    `for n in $(seq ${megabytes / 50}); do head -c 50M /dev/urandom > ${file}-$n; sleep 0.5; done
-    cd /srv/shop/uploads; mkdir ${megabytes}; cd ${megabytes}; seq ${megabytes * 50} | xargs touch; sync -f .`,
-  );
-}
-
 const receivedBytes = async (host: Host) =>
   Number(await shop.sh(host, `awk '$1 ~ /^e/ { sum += $2 } END { printf "%d", sum }' /proc/net/dev`));
 
@@ -130,7 +120,7 @@ onRealHosts(...needs(["btrfs", "rsync", "postgres", "restic", "rclone"], "a stan
 
   test("replaces a lost worker without a bucket, which returns as the standby and later as the home", async () => {
     const [old, next] = await start(2);
-    await addBallast(old, 50);
+    await shop.addBallast(old, 50);
     const acknowledged = await lose(old, next);
     await shop.until("the home is down", async () => (await nodeStates(next))["h2"] === "Down Active");
     expect(await shop.skep("backup restore --all", true)).toContain("Power off h2");
@@ -157,7 +147,7 @@ onRealHosts(...needs(["btrfs", "rsync", "postgres", "restic", "rclone"], "a stan
 
   test("takes the project in a drain and a move, without a copy at either size", async () => {
     const [first, second] = await start(1);
-    await addBallast(first, 50);
+    await shop.addBallast(first, 50);
     await shop.untilStandby(second);
     const restartMs = await downtimeMs("compose restart", first, first);
     const moveMs = async (line: string, from: Host, to: Host): Promise<number> => {
@@ -171,7 +161,7 @@ onRealHosts(...needs(["btrfs", "rsync", "postgres", "restic", "rclone"], "a stan
     };
     const drain = "node update --availability drain --move-directories";
     const smallMs = await moveMs(`${drain} h1`, first, second);
-    await addBallast(second, largeMegabytes);
+    await shop.addBallast(second, largeMegabytes);
     const largeMs = await moveMs(`${drain} h2`, second, first);
     const movedMs = await moveMs("volume move /srv/shop/uploads h2", first, second);
     const load = await shop.sh(first, "cut -d ' ' -f 1 /proc/loadavg");
@@ -218,7 +208,7 @@ onRealHosts(...needs(["btrfs", "rsync", "postgres", "restic", "rclone"], "a stan
     }
     // The saved state then names the remaining server as the home, where only an old copy is left.
     if (isMoved) await shop.skep("volume move /srv/shop/uploads h1");
-    await addBallast(old, 50);
+    await shop.addBallast(old, 50);
     const acknowledged = await lose(old, next);
     shop.manager = next;
     await shop.until("the worker has no session", async () =>
