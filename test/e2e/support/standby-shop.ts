@@ -12,6 +12,10 @@ import type { Hosts } from "./hosts.ts";
 import { PooledProject } from "./pooled-project.ts";
 
 export const shopVolumes = ["shop_data", "/srv/shop/uploads"];
+/** Beside its five orders a second, the application commits this many other rows, for a measurement. */
+const visitsPerSecond = Number(process.env["SKEP_STANDBY_TPS"] ?? 0);
+const addVisits = `psql -qh db -c "create table if not exists visits (note text)"
+  printf '%s\\n' "insert into visits values (repeat('x', 500)) \\watch ${1 / visitsPerSecond}" | psql -qh db >/dev/null &`;
 const ids = "select n from orders order by n";
 
 export class StandbyShop {
@@ -58,6 +62,7 @@ export class StandbyShop {
         ["./uploads:/uploads"],
         "SIGKILL",
         `until psql -qh db -c "create table if not exists orders (n bigint primary key, note text)" 2>/dev/null; do sleep 0.1; done
+        ${visitsPerSecond > 0 ? addVisits : ""}
         n=$(date +%s)000; while sleep 0.2; do n=$((n + 1)); echo $n > /uploads/$n; sync /uploads/$n /uploads
         echo "insert into orders values ($n, repeat('x', 500)) returning 'order ' || n;"; done | psql -qAt -v ON_ERROR_STOP=1 -h db`,
       ),
