@@ -153,7 +153,7 @@ onRealHosts(...needs(["docker-compose-2", "docker-buildx"], "skep compose"), () 
     expect((await user.docker(["exec", "-i", "blog-db-1", "sh"], { input: "ls /tmp" })).stdout).toBe("compose.yaml\n");
     await expect(user.docker(["exec", "pg", "true"])).rejects.toThrow("No such container");
     for (const line of ["cp db:/etc/passwd .", "cp compose.yaml db:/tmp"])
-      await expect(sh(shop.with(env), `compose ${line}`)).rejects.toThrow('service "db" is not running');
+      await expect(sh(shop.with(env), `compose ${line}`)).rejects.toThrow("shop is not one of your stacks");
     const built = project.with(env).write({ "other.yaml": "services: {db: {build: .}}" });
     await expect(sh(built, "compose -p shop -f other.yaml build")).rejects.toThrow("permission denied");
   });
