@@ -289,7 +289,9 @@ onRealHosts(...needs(["postgres", "restic", "rclone"], "daily work"), () => {
         expect(await user.skep(line.split(" "), { mayFail: true })).toMatchObject({
           code: 1,
           // The objects of `shop` do not exist for another stack's deployer.
-          stderr: expect.stringMatching(name === "eyes" ? /role deployer/ : /not found|nothing found|no such/i),
+          stderr: expect.stringMatching(
+            name === "eyes" ? /role deployer/ : /not found|no such|not one of your stacks/i,
+          ),
         });
     }
   });
