@@ -205,7 +205,7 @@ export {
 } from "./volumes/moves.ts";
 export { isProjectPath, type MountedPath, mountedPathsOf, mountsOneFile, type PathUse } from "./volumes/paths.ts";
 export * from "./volumes/pools.ts";
-export { leaseCovers, managerCount, standbyOf, standbySpecsOf, withNodes } from "./volumes/standbys.ts";
+export { isBeingErased, leaseCovers, managerCount, standbyOf, standbySpecsOf, withNodes } from "./volumes/standbys.ts";
 export * from "./volumes/trees.ts";
 export { possibleUsersOf } from "./volumes/users.ts";
 export * from "./volumes/write-conflicts.ts";

@@ -4,8 +4,22 @@ import { messageOf, millis, SwarmError } from "../../base/index.ts";
 import type { EraseAnswer, Erasure, StackParts } from "../../gen/skep/v1/erasure.ts";
 import { type Node, NodeState } from "../../gen/skep/v1/objects.ts";
 import { Project } from "../../gen/skep/v1/projects.ts";
-import { deepEqual, isOrBecomesManager, type NodeCaller, nodeName, type Unanswered } from "../../model/index.ts";
-import { isLeadershipLost, type LoopModules, requestStateRun, type Transaction, type View } from "../../store/index.ts";
+import {
+  deepEqual,
+  isOrBecomesManager,
+  isResponsive,
+  type NodeCaller,
+  nodeName,
+  type Unanswered,
+} from "../../model/index.ts";
+import {
+  isBeingErased,
+  isLeadershipLost,
+  type LoopModules,
+  requestStateRun,
+  type Transaction,
+  type View,
+} from "../../store/index.ts";
 import type { StackBackups } from "../backups/index.ts";
 import { type Control, forgetProtection, lostLeadership } from "../control/index.ts";
 import { partsOf, SparedData, servicesOf, sparedImagesOf } from "./parts.ts";
@@ -32,7 +46,7 @@ export interface AttemptModules extends LoopModules {
 export interface Outcome {
   /** Empty: only nodes that are down are left, if the row still exists. */
   readonly errors: readonly string[];
-  /** The attempt only waits for tasks to stop, or for a move to end. That may take minutes, and nothing is wrong. */
+  /** The attempt only waits for tasks to stop, for a move to end, or for a standby to go. That may take minutes, and nothing is wrong. */
   readonly isForTasks?: boolean;
 }
 
@@ -64,6 +78,8 @@ export class Attempt {
     if (busy) return { errors: [busy], isForTasks: true };
     await this.#change((row, view) => ({ parts: partsOf(view, stack, row.parts) }));
     await this.#deleteRows(dataRowsOf);
+    const holder = this.#standbyHolder();
+    if (holder) return { errors: [`${nodeName(holder)} has not deleted its standby's snapshots`], isForTasks: true };
     await this.#eraseOnNodes();
     await this.#eraseBackups();
     await this.#removeObjects();
@@ -87,6 +103,16 @@ export class Attempt {
     const rows = this.#row?.parts ? dataRowsOf(store, this.#stack, this.#row.parts) : [];
     const [, moving] = rows.find(([table, id]) => table === "volume" && store.table(table).get(id)?.move) ?? [];
     return moving && `${moving} is being moved or restored`;
+  }
+
+  /** A copy that is under way would outlast the nodes' own erasure. So the loop of the standbys ends them first. */
+  #standbyHolder(): Node | undefined {
+    const { store } = this.#modules;
+    return [...store.table("standby").all()]
+      .filter((row) => isBeingErased(store, row, this.#stack))
+      .flatMap(({ home, nodeId, former }) => [home, nodeId, ...former])
+      .map((id) => store.table("node").get(id))
+      .find(isResponsive);
   }
 
   async #eraseOnNodes(): Promise<void> {

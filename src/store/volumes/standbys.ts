@@ -38,6 +38,14 @@ export function withNodes(row: Standby, next: Partial<Pick<Standby, "home" | "po
   return { ...row, ...next, former, isComplete: false, fault: "" };
 }
 
+/** Whether `skep stack erase` has deleted the rows of all its volumes, and so waits for its copies to go. */
+export function isBeingErased(view: View, { volumes }: Standby, stack?: string): boolean {
+  const erasures = [...view.table("erasure").all()].filter(({ id }) => id === (stack ?? id));
+  const isErased = (id: string) =>
+    !view.table("volume").get(id) && erasures.some(({ parts }) => parts?.data.includes(id));
+  return erasures.length > 0 && volumes.every(isErased);
+}
+
 /** The managers that the swarm has and keeps. A failover needs three. */
 export function managerCount(view: View): number {
   return [...view.table("node").by("manager", anyManager)].filter((node) => node.manager && isDesiredManager(node))

@@ -304,3 +304,51 @@ describe("the node", () => {
     expect(cluster.hosts.flatMap(({ pools }) => [...(pools?.pools.keys() ?? [])])).toEqual([]);
   });
 });
+
+describe("stack erase", () => {
+  const file = `services:
+  db: {image: "db:1", volumes: [data:/d], deploy: {labels: {skep.snapshots: standby}}}
+volumes: {data: }`;
+
+  async function deployed(receiveMs: number) {
+    const swarm = await StandbySwarm.start({ managers: 1, hosts: 2, areManagersHosts: true, isSilent: true });
+    const { cluster } = swarm;
+    const ok = async (line: string) => {
+      const { exit, out, err } = await commandLineOf(cluster)(line, { files: { "compose.yaml": file } });
+      expect(exit, out + err).toBe(0);
+    };
+    for (const line of ["pause m1", "pause w2"]) await ok(`node update --availability ${line}`);
+    await ok("stack deploy --resolve-image=never shop");
+    swarm.poolsOf("w2").receiveMs = receiveMs;
+    await ok("node update --availability active w2");
+    await cluster.eventually("a standby is chosen", () => swarm.rows.some(({ nodeId }) => nodeId), 90_000);
+    return {
+      cluster,
+      erase: () => ok("stack erase -y shop"),
+      hasPool: (host: string) => swarm.poolsOf(host).pools.size > 0,
+    };
+  }
+
+  test.each([
+    ["its cycles", 3_000],
+    ["its first copy", 200_000],
+  ])("leaves no standby during %s", async (_, receiveMs) => {
+    const { cluster, erase, hasPool } = await deployed(receiveMs);
+    await cluster.advance(30_000);
+    expect(hasPool("w2")).toBe(true);
+    await erase();
+    await cluster.throughout("no pool is left", () => !hasPool("w1") && !hasPool("w2"), 30_000);
+  });
+
+  test("does not wait for a standby that is down, which deletes its copy when it returns", async () => {
+    const { cluster, erase, hasPool } = await deployed(100);
+    await cluster.advance(30_000);
+    cluster.host("w2").powerOff();
+    await cluster.advance(60_000);
+    await erase();
+    expect([hasPool("w1"), hasPool("w2")]).toEqual([false, true]);
+    cluster.host("w2").powerOn();
+    await cluster.eventually("the erasure has ended", () => cluster.store.table("erasure").size === 0, 150_000);
+    expect(hasPool("w2")).toBe(false);
+  });
+});

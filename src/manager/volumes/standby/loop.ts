@@ -7,6 +7,7 @@ import type { StandbySnapshot } from "../../../gen/skep/v1/transfer.ts";
 import { deepEqual } from "../../../model/index.ts";
 import {
   hasStandbyLabel,
+  isBeingErased,
   LeaderLoop,
   leaseCovers,
   mayWrite,
@@ -232,14 +233,16 @@ export class StandbyLoop extends LeaderLoop<Modules> {
     this.#stop(watch);
     const nowMs = clock.monotonic();
     watch.superfluousSinceMs = isSuperfluous(store, row, wanted) ? (watch.superfluousSinceMs ?? nowMs) : undefined;
-    const isOver = nowMs - (watch.superfluousSinceMs ?? nowMs) >= lingerMs;
+    const isErased = isBeingErased(store, row);
+    const isOver = isErased || nowMs - (watch.superfluousSinceMs ?? nowMs) >= lingerMs;
+    if (isErased && row.home !== "") watch.upkeepDueMs = 0;
     const change = (changed: Standby) => () => upkeep.update((now) => deepEqual(now, row) && changed);
     if (row.fault !== "") return this.#upkeepJobs.start(row.id, change({ ...row, fault: "" }));
     if (!isOver || nowMs < watch.upkeepDueMs) return;
     // A row without a home is never wanted again, so no later label finds a copy that is half deleted.
     if (row.home !== "") return this.#upkeepJobs.start(row.id, change(withNodes(row, { home: "", nodeId: "" })));
     this.#upkeepJobs.start(row.id, async (signal) => {
-      watch.upkeepDueMs = nowMs + upkeepMs;
+      watch.upkeepDueMs = nowMs + (isErased ? lookMs : upkeepMs);
       const hasSuccessor = row.volumes.some((id) => wanted.volumes.has(id));
       await upkeep.dropFormer(row, hasSuccessor, signal);
       if (store.table("standby").get(row.id)?.former.length === 0)
