@@ -46,7 +46,7 @@ export interface AttemptModules extends LoopModules {
 export interface Outcome {
   /** Empty: only nodes that are down are left, if the row still exists. */
   readonly errors: readonly string[];
-  /** The attempt only waits for tasks to stop, for a move to end, or for a standby to go. That may take minutes, and nothing is wrong. */
+  /** The attempt only waits for tasks, a move or a standby to end. That may take minutes, and nothing is wrong. */
   readonly isForTasks?: boolean;
 }
 
