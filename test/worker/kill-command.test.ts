@@ -27,7 +27,9 @@ describe(...needs(["perl"], "a killed command takes no further step"), () => {
     ["bash", "read line < <(sleep 100; :)", 3, true],
   ])("%s -c %j", async (shell, step, count, leavesOrphans) => {
     const cwd = newDirectory();
-    const server = spawn("perl", ["-e", first, shell, "-c", `${step}; : > next; touch next`], { cwd });
+    // With a socket as its input, Bash may read ~/.bashrc, whose processes would pass for those of the command.
+    const env = { ...process.env, HOME: cwd };
+    const server = spawn("perl", ["-e", first, shell, "-c", `${step}; : > next; touch next`], { cwd, env });
     onTestFinished(() => void server.kill("SIGKILL"));
     const output = text(server.stdout);
     const family = async () => {
