@@ -79,13 +79,13 @@ export class Attempt {
     await this.#change((row, view) => ({ parts: partsOf(view, stack, row.parts) }));
     await this.#deleteRows(dataRowsOf);
     const holder = this.#standbyHolder();
-    if (holder) return { errors: [`${nodeName(holder)} has not deleted its standby's snapshots`], isForTasks: true };
-    await this.#eraseOnNodes();
+    if (holder) this.#errors.push(`${nodeName(holder)} has not deleted its standby's snapshots`);
+    else await this.#eraseOnNodes();
     await this.#eraseBackups();
     await this.#removeObjects();
     await this.#deleteRows(historyRowsOf);
     await writer.update((tx) => this.#finish(tx));
-    return { errors: this.#errors };
+    return { errors: this.#errors, ...(holder && this.#errors.length === 1 && { isForTasks: true }) };
   }
 
   get #row(): Erasure | undefined {

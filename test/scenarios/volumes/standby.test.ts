@@ -1,11 +1,13 @@
 // A pool's copy on a second node: whole clusters on virtual time.
 
-import { describe, expect, test, vi } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { SwarmError } from "../../../src/base/index.ts";
+import { AccessRole } from "../../../src/gen/skep/v1/access.ts";
 import { TransferStep } from "../../../src/gen/skep/v1/transfer.ts";
 import { createInsight } from "../../../src/manager/insight/index.ts";
 import type { LeaderRuntime } from "../../../src/manager/leader-runtime.ts";
 import { standbyStep } from "../../../src/manager/volumes/standby/index.ts";
+import { Upkeep } from "../../../src/manager/volumes/standby/upkeep.ts";
 import { zoneLabel } from "../../../src/model/index.ts";
 import { commandLineOf } from "../../cli/support/cluster.ts";
 import type { SimClusterOptions, SimServiceOptions } from "../../simulator/cluster/index.ts";
@@ -338,6 +340,24 @@ volumes: {data: }`;
     expect(hasPool("w2")).toBe(true);
     await erase();
     await cluster.throughout("no pool is left", () => !hasPool("w1") && !hasPool("w2"), 30_000);
+  });
+
+  test("fails while a standby cannot be deleted, but revokes the stack's credentials", async () => {
+    const { cluster, hasPool } = await deployed(100);
+    const skep = commandLineOf(cluster);
+    await cluster.advance(30_000);
+    const rights = { role: AccessRole.DEPLOYER, stacks: ["shop"], grants: [] };
+    const request = { name: "ci", rights, validMs: 1e9, publicKey: "ci", serverNames: [] };
+    const { control } = cluster.leading as LeaderRuntime;
+    await cluster.do(control.credentials.create(control.requestId(), request));
+    const stuck = vi.spyOn(Upkeep.prototype, "dropFormer").mockResolvedValue();
+    onTestFinished(() => stuck.mockRestore());
+    const { exit, out, err } = await skep("stack erase -y shop");
+    expect([exit, cluster.store.table("credential").size]).toEqual([1, 0]);
+    expect(out + err).toContain("has not deleted its standby's snapshots");
+    stuck.mockRestore();
+    await cluster.eventually("the erasure has ended", () => cluster.store.table("erasure").size === 0, 150_000);
+    expect([hasPool("w1"), hasPool("w2")]).toEqual([false, false]);
   });
 
   test("does not wait for a standby that is down, which deletes its copy when it returns", async () => {
