@@ -44,14 +44,15 @@ export function hasRelease(commit: string): boolean {
 }
 
 /**
- * The program of a release, in the form of `skepProgram`. It is built once and kept in .cache. It runs on the Node that
- * the last release's packages bundle, because its `exec` hangs on Node 26.
+ * The program of a commit, in the form of `skepProgram`. It is built once and kept in .cache. Up to the last release,
+ * it runs on the Node that the packages bundled, because its `exec` hangs on Node 26.
  */
 export function releasedProgram(commit: string): readonly string[] {
   const built = join(directory, commit);
   if (!existsSync(built)) build(commit, built);
   const program = join(built, "bin/skep.js");
-  return [programPath("node-24"), ...nodeFlags(program), program];
+  const isReleased = git(["merge-base", "--is-ancestor", commit, lastRelease]).status === 0;
+  return [isReleased ? programPath("node-24") : process.execPath, ...nodeFlags(program), program];
 }
 
 /** The CLI for a daemon. The checkout's CLI refuses a release before the last one, which therefore uses its own. */
