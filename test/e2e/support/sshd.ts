@@ -20,6 +20,8 @@ export interface SshOptions {
   readonly systemd?: boolean;
   /** Lines for the end of a host's sshd_config. */
   readonly sshdConfig?: (host: Host) => string;
+  /** Delays each direction of the laptop's cable. */
+  readonly delayMs?: number;
 }
 
 const laptopNumber = 200;
@@ -42,7 +44,9 @@ export async function startSsh(hosts: Hosts, options: SshOptions = {}): Promise<
     ownAccounts(directory),
   ];
   const namespaces = await Namespaces.start(hosts.run, "laptop", setUp.join("; "));
-  await hosts.host(1).network.connect(namespaces, laptopNumber);
+  const { network } = hosts.host(1);
+  await network.connect(namespaces, laptopNumber);
+  if (options.delayMs !== undefined) await network.delay(laptopNumber, options.delayMs, directory);
   return new Laptop(directory, namespaces, new Map(servers.map(({ host, systemd }) => [host, systemd])));
 }
 
