@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { openFile } from "../../src/cli/host/files.ts";
+import { Tunnel } from "../../src/cli/host/ssh/tunnel.ts";
 import { httpTransport } from "../../src/cli/host/transport.ts";
 
 let directory: string;
@@ -82,6 +83,37 @@ describe("HTTP over a unix socket", () => {
     await expect(
       httpTransport()({ kind: "tcp", host: "localhost", port: 1, tls }, { method: "GET", path: "/", headers: {} }),
     ).rejects.toThrow(/could not read the TLS ca file: .*\(--tlscacert selects another file\)/);
+  });
+});
+
+describe("over ssh", () => {
+  const address = { kind: "ssh", target: { host: "h1" }, path: "/run/skep/skep.sock" } as const;
+  /** The test's server stands for ssh's forwarded socket. The host says that its own socket is missing. */
+  const sender = () => {
+    const connection = { forward: async () => true, run: async () => ({ stdout: "missing" }) };
+    const tunnel = new Tunnel(connection, address, path.join(directory, "s.sock"), new AbortController().signal);
+    const send = httpTransport((_, request) => tunnel.send(request));
+    return async (method: string) => {
+      for await (const _ of (await send(address, { method, path: "/a", headers: {} })).body) continue;
+    };
+  };
+  const requests = () => seen.map(({ method, url }) => `${method} ${url}`);
+
+  it("needs no probe after a read has been answered", async () => {
+    const send = sender();
+    await send("GET");
+    await send("POST");
+    expect(requests()).toEqual(["GET /a", "POST /a"]);
+  });
+
+  it("probes before a first write", async () => {
+    await sender()("POST");
+    expect(requests()).toEqual(["HEAD /_ping", "POST /a"]);
+  });
+
+  it.each(["GET", "POST"])("asks the host why it has closed the connection of a %s", async (method) => {
+    server.on("connection", (socket) => socket.destroy());
+    await expect(sender()(method)).rejects.toMatchObject({ code: "ENOENT" });
   });
 });
 

@@ -1,7 +1,8 @@
 // Runs programs on this machine and on others. The code for that loads at its first use.
 import { orAborted } from "../../base/index.ts";
-import type { RunProgram, SshAddress } from "../io.ts";
+import type { HttpResponse, RunProgram, SshAddress } from "../io.ts";
 import type { SshPool } from "./ssh/pool.ts";
+import type { TunnelRequest } from "./ssh/tunnel.ts";
 
 export interface MachinesOptions {
   /** Whether ssh may ask for a password or about a host key. */
@@ -12,8 +13,8 @@ export interface MachinesOptions {
 
 export interface Machines {
   readonly runProgram: RunProgram;
-  /** The path of a local socket that leads to the address. */
-  readonly tunnel: (address: SshAddress, signal?: AbortSignal) => Promise<string>;
+  /** Sends a request through a local socket that leads to the address. */
+  readonly tunnel: (address: SshAddress, request: TunnelRequest, signal?: AbortSignal) => Promise<HttpResponse>;
 }
 
 export function realMachines({ mayPrompt, signal: end }: MachinesOptions): Machines {
@@ -27,6 +28,6 @@ export function realMachines({ mayPrompt, signal: end }: MachinesOptions): Machi
       target === undefined
         ? (await import("./process.ts")).runProcess(command, options)
         : (await withPool((pool) => pool.connection(target), options.signal)).run(command, options),
-    tunnel: (address, signal) => withPool((pool) => pool.socket(address), signal),
+    tunnel: (address, request, signal) => withPool(async (pool) => (await pool.tunnel(address)).send(request), signal),
   };
 }

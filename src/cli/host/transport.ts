@@ -25,8 +25,14 @@ export function httpTransport(tunnel?: Machines["tunnel"]): HttpTransport {
   const forCalls = new Agent({ keepAlive: true, maxSockets: requestsAtOnce });
   // Streams and uploads may wait for each other, so none of them waits for a connection.
   const forStreams = new Agent({ keepAlive: true });
-  return async (given, request) => {
-    const address = await direct(given, request.signal);
+  return async (address, request) => {
+    if (address.kind !== "ssh") return sendDirectly(address, request);
+    if (tunnel === undefined) throw new Error("this transport does not support SSH");
+    const isRead = request.method === "GET" || request.method === "HEAD";
+    return tunnel(address, { isRead, sendTo: (path) => sendDirectly({ kind: "unix", path }, request) }, request.signal);
+  };
+
+  async function sendDirectly(address: Direct, request: HttpRequest): Promise<HttpResponse> {
     const options = { ...(await connectionOptions(address)), ...requestOptions(address, request) };
     const agent = request.upload || request.silenceMaxMs === undefined ? forStreams : forCalls;
     const isTls = address.kind === "tcp" && address.tls !== undefined;
@@ -34,12 +40,6 @@ export function httpTransport(tunnel?: Machines["tunnel"]): HttpTransport {
     return isTls
       ? send(tlsRequest, options, request)
       : send(plainRequest, { ...options, agent: isPooled && agent }, request);
-  };
-
-  async function direct(address: Address, signal: AbortSignal | undefined): Promise<Direct> {
-    if (address.kind !== "ssh") return address;
-    if (tunnel === undefined) throw new Error("this transport does not support SSH");
-    return { kind: "unix", path: await tunnel(address, signal) };
   }
 }
 

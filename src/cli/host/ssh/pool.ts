@@ -40,14 +40,13 @@ export class SshPool {
     return opening;
   }
 
-  /** The path of a local socket that leads to the address. */
-  async socket(address: SshAddress): Promise<string> {
+  async tunnel(address: SshAddress): Promise<Tunnel> {
     const connection = await this.connection(address.target);
     const tunnels = this.#tunnels.get(connection) ?? new Map<string, Tunnel>();
     const key = `${address.maySudo} ${address.path}`;
     const tunnel = tunnels.get(key) ?? new Tunnel(connection, address, this.#freePath(), this.#signal);
     this.#tunnels.set(connection, tunnels.set(key, tunnel));
-    return tunnel.open();
+    return tunnel;
   }
 
   async #open(target: SshTarget): Promise<Connection> {

@@ -5,11 +5,13 @@ import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { Transform } from "node:stream";
 import { ConnectionError } from "../../errors.ts";
-import type { SshAddress } from "../../io.ts";
+import type { HttpResponse, SshAddress } from "../../io.ts";
 import { type Connection, marker } from "./connection.ts";
 
 /** A daemon that is silent for this long has accepted the connection. The request then has its own bound. */
 const probeMs = 10_000;
+/** The errors of a local connection that ssh has closed, or that it no longer accepts. */
+const closedCodes = ["ECONNRESET", "EPIPE", "ECONNREFUSED", "ENOENT"];
 
 /** Prints why the socket $1 cannot be used, or what can reach it. */
 const diagnosis = `
@@ -18,6 +20,13 @@ if [ ! -S "$1" ]; then
 elif [ ! -w "$1" ]; then echo denied
 elif command -v docker >/dev/null; then echo docker
 fi`;
+
+/** An HTTP request that is sent to a local socket. */
+export interface TunnelRequest {
+  /** It changes nothing, so it may be sent twice. */
+  readonly isRead: boolean;
+  readonly sendTo: (socketPath: string) => Promise<HttpResponse>;
+}
 
 export class Tunnel {
   readonly #connection: Connection;
@@ -36,8 +45,30 @@ export class Tunnel {
     this.#signal = signal;
   }
 
-  /** The path of the local socket. Rejects with the code that a local socket would give, and tries again next time. */
-  open(): Promise<string> {
+  /**
+   * Rejects with the code that a local socket would give, and tries again next time. A probe costs two round trips, so
+   * a read takes its place: a response shows that the forward works. A write is sent only once that is known.
+   */
+  async send({ isRead, sendTo }: TunnelRequest): Promise<HttpResponse> {
+    if (isRead && this.#opening === undefined && (await this.#forward())) {
+      try {
+        const response = await sendTo(this.#local);
+        this.#opening ??= Promise.resolve(this.#local);
+        return response;
+      } catch (error) {
+        if (!closedCodes.includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
+      }
+    }
+    return sendTo(await this.#open());
+  }
+
+  #forward(): Promise<boolean> {
+    this.#isForwarded ??= this.#connection.forward(this.#local, this.#address.path);
+    return this.#isForwarded;
+  }
+
+  /** The path of a local socket that works. */
+  #open(): Promise<string> {
     this.#opening ??= this.#find().catch((error: unknown) => {
       this.#opening = undefined;
       throw error;
@@ -47,8 +78,7 @@ export class Tunnel {
 
   async #find(): Promise<string> {
     const { path, maySudo } = this.#address;
-    this.#isForwarded ??= this.#connection.forward(this.#local, path);
-    if ((await this.#isForwarded) && (await answers(this.#local))) return this.#local;
+    if ((await this.#forward()) && (await answers(this.#local))) return this.#local;
     // Forwarding has failed. Ask the host why, also with sudo if that is allowed, and fall back to its docker CLI.
     const diagnose = async (before: readonly string[]): Promise<string> =>
       (
