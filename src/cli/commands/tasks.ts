@@ -1,6 +1,6 @@
 // The table of tasks in `service ps` and `node ps`, with names instead of ids. In each slot the newest task comes
 // first, and its history follows.
-import { escapeControls } from "../../base/index.ts";
+import { escapeControls, mapAtMost } from "../../base/index.ts";
 import type { Node, Service, Task } from "../../docker/index.ts";
 import { drainingSuffix, healthFaultIn, isBackupMessage } from "../../model/index.ts";
 import { type Client, segment, unlessNotFound } from "../client.ts";
@@ -9,6 +9,7 @@ import { text, toggle } from "../flags/basic.ts";
 import { filter } from "../flags/filter.ts";
 import type { FlagValues } from "../flags/flag.ts";
 import { type Listing, renderListing } from "../format.ts";
+import { requestsAtOnce } from "../parallel.ts";
 import { familiarImage } from "../registry/image-names.ts";
 import { capitalize, compareNatural, ellipsis, humanDuration, parseTimeMs, shortId } from "../words.ts";
 import { portText } from "./ports.ts";
@@ -74,13 +75,15 @@ async function resolveNames(
   known: readonly Service[],
   client: Client,
 ): Promise<Names> {
-  const services = new Map(known.map(({ ID, Spec }) => [ID, Spec.Name || ID]));
-  const nodes = new Map<string, string>();
-  for (const { ServiceID = "", NodeID = "" } of tasks) {
-    if (!services.has(ServiceID)) services.set(ServiceID, resolves ? await serviceName(client, ServiceID) : ServiceID);
-    if (NodeID !== "" && !nodes.has(NodeID)) nodes.set(NodeID, resolves ? await nodeName(client, NodeID) : NodeID);
-  }
-  return { services, nodes };
+  const knownNames = new Map(known.map(({ ID, Spec }) => [ID, Spec.Name || ID]));
+  // The look-ups overlap, because each costs a round trip and a node may run hundreds of services.
+  const namesOf = async (ids: readonly string[], lookUp: (client: Client, id: string) => Promise<string>) => {
+    const named = async (id: string) => [id, knownNames.get(id) ?? (resolves ? await lookUp(client, id) : id)] as const;
+    return new Map(await mapAtMost([...new Set(ids)], requestsAtOnce, named));
+  };
+  const serviceIds = tasks.map(({ ServiceID = "" }) => ServiceID);
+  const nodeIds = tasks.flatMap(({ NodeID }) => NodeID || []);
+  return { services: await namesOf(serviceIds, serviceName), nodes: await namesOf(nodeIds, nodeName) };
 }
 
 /** Looks up a service's name. A deleted service is shown by its id. */
