@@ -14,6 +14,7 @@ export function delayed(disk: Disk, clock: Clock, delayMs: number): Disk {
       await file.sync();
     },
     close: () => file.close(),
+    [Symbol.asyncDispose]: () => file.close(),
   });
   return {
     open: async (name, options) => slow(await disk.open(name, options)),

@@ -1,8 +1,8 @@
 // The part of a file system that durable state needs. A simulated disk implements it, too, and can forget writes that
 // were not synced. Paths are relative to the root at which the disk was opened; "/" separates directories.
 
-/** An open file that is written at given positions. Only one writer at a time. */
-export interface DiskFile {
+/** An open file that is written at given positions. Only one writer at a time. Disposing of it closes it. */
+export interface DiskFile extends AsyncDisposable {
   /** Writes all of `data` at `offset`. It survives a power cut only after `sync`. */
   write(data: Uint8Array, offset: number): Promise<void>;
   /** Writes and syncs this part of the file in one step. Absent if the system has no such call. */

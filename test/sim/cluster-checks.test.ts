@@ -385,6 +385,7 @@ function forgetToSync({ manager: { disk } }: SimCluster): void {
       size: () => file.size(),
       truncate: (length) => file.truncate(length),
       close: () => file.close(),
+      [Symbol.asyncDispose]: () => file.close(),
       sync: async () => {},
     };
   };

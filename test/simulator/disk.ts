@@ -249,6 +249,7 @@ export class SimDisk implements Disk {
         inode.sync(covered);
       },
       close: async () => {},
+      [Symbol.asyncDispose]: async () => {},
     };
   }
 

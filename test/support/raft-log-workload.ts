@@ -48,6 +48,7 @@ export function withoutSync(isMissing: (sync: number) => boolean): (disk: Disk) 
         if (!isMissing(syncs++)) await file.sync();
       },
       close: () => file.close(),
+      [Symbol.asyncDispose]: () => file.close(),
     };
   };
   return (disk) => ({ ...disk, open: async (path, options) => deaf(await disk.open(path, options)) });

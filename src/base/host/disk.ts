@@ -89,13 +89,9 @@ class HostDisk implements Disk {
   }
 
   async #writeNew(name: string, data: Uint8Array): Promise<void> {
-    const file = await this.open(name, { create: true });
-    try {
-      await file.write(data, 0);
-      await file.sync();
-    } finally {
-      await file.close();
-    }
+    await using file = await this.open(name, { create: true });
+    await file.write(data, 0);
+    await file.sync();
   }
 
   #resolvePath(name: string): string {
@@ -169,6 +165,10 @@ class HostFile implements DiskFile {
     const through = await this.#dsyncOpening;
     if (through !== undefined) await call<void>((done) => fs.close(through, done));
     await call<void>((done) => fs.close(this.#fd, done));
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
   }
 }
 

@@ -3,7 +3,7 @@
 // Only the winner of an election is asked. It has every committed entry, so it has not missed another leader's term.
 // A file that is missing, damaged or could not be renewed makes the time unknown, never wrong.
 
-import { type Clock, type Disk, settledWithin, type Timer } from "../../base/index.ts";
+import { asBuffer, type Clock, type Disk, settledWithin, type Timer } from "../../base/index.ts";
 import { crc32c } from "../../raft/index.ts";
 
 /** The precision of the time without a leader, after all managers were down. */
@@ -47,8 +47,8 @@ export class LeaderWatch {
   async load(): Promise<void> {
     const bytes = await this.#disk.readFile(path).catch(() => undefined);
     if (bytes?.length !== fileBytes) return;
-    const view = new DataView(bytes.buffer, bytes.byteOffset);
-    if (view.getUint32(8) === crc32c(bytes.subarray(0, 8))) this.#savedWallMs = view.getFloat64(0);
+    const saved = asBuffer(bytes);
+    if (saved.readUInt32BE(8) === crc32c(saved.subarray(0, 8))) this.#savedWallMs = saved.readDoubleBE(0);
   }
 
   /** Ignores repeats: Raft also reports a leader each time that it has to confirm its leadership. */
@@ -103,18 +103,13 @@ export class LeaderWatch {
 
   /** Overwrites the file in place, so that the sync is one block, and needs no free space. */
   async #write(): Promise<void> {
-    const bytes = new Uint8Array(fileBytes);
-    const view = new DataView(bytes.buffer);
-    view.setFloat64(0, this.#clock.now());
-    view.setUint32(8, crc32c(bytes.subarray(0, 8)));
-    const file = await this.#disk.open(path, { create: true });
-    try {
-      await file.write(bytes, 0);
-      if (!this.#isCreated) await file.truncate(fileBytes);
-      await file.sync();
-    } finally {
-      await file.close();
-    }
+    const bytes = Buffer.alloc(fileBytes);
+    bytes.writeDoubleBE(this.#clock.now());
+    bytes.writeUInt32BE(crc32c(bytes.subarray(0, 8)), 8);
+    await using file = await this.#disk.open(path, { create: true });
+    await file.write(bytes, 0);
+    if (!this.#isCreated) await file.truncate(fileBytes);
+    await file.sync();
     if (!this.#isCreated) await this.#disk.syncDirectory(directory);
     this.#isCreated = true;
   }

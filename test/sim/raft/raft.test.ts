@@ -56,6 +56,7 @@ function withoutSync(disk: Disk): Disk {
     truncate: (length) => file.truncate(length),
     sync: async () => {},
     close: () => file.close(),
+    [Symbol.asyncDispose]: () => file.close(),
   });
   return {
     open: async (name, options) => ignoringSync(await disk.open(name, options)),

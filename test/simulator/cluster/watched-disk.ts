@@ -50,5 +50,6 @@ function watchedFile(file: DiskFile, call: Call, { onSynced }: DiskEvents): Disk
         onSynced();
       }),
     close: () => call(() => file.close()),
+    [Symbol.asyncDispose]: () => call(() => file.close()),
   };
 }

@@ -134,14 +134,14 @@ export class Copies {
   async #compare(managers: readonly Node[], series: string): Promise<boolean> {
     const kind = kindOf(series);
     if (kind === undefined) return true;
-    const file = await this.#modules.own.read(series, kind);
+    using file = await this.#modules.own.read(series, kind);
     const pulled = await this.#pullAll(managers, series, file, answerWaitMs);
     const tick = this.#nowTick;
-    const lacking = pulled.map(({ peer, digests }) => ({ peer, blocks: digests ? file.blocksFor(digests, tick) : [] }));
-    file.release();
-    for (const { peer, blocks } of lacking)
+    for (const { peer, digests } of pulled) {
+      const blocks = digests ? file.blocksFor(digests, tick) : [];
       while (blocks.length > 0 && this.#whole.has(peer.id))
         await this.#ask(peer, { ...nothing, tick, series, blocks: blocks.splice(0, blocksPerMessage) }, answerWaitMs);
+    }
     return pulled.every(({ digests }) => digests);
   }
 

@@ -6,16 +6,7 @@
 // 3. A nearly full disk gets new samples, which are small, but nothing from other copies. `shortageAfter` decides when
 //    series lose all but their last day.
 
-import {
-  type Clock,
-  type Disk,
-  type DiskFile,
-  free,
-  type Log,
-  messageOf,
-  own,
-  ProblemLog,
-} from "../../../base/index.ts";
+import { type Disk, type DiskFile, type Environment, free, messageOf, own, ProblemLog } from "../../../base/index.ts";
 import type { DiskSpace, UsageBlock, UsageCopyAnswer, UsageSamples } from "../../../gen/skep/v1/dispatcher.ts";
 import { type LocalUsageCopy, type NewRequest, type Shortage, shortageAfter } from "../../../model/index.ts";
 import { fileSlots, minuteRing, monthRing, positionOf, Slots, slotBytesOf } from "./rings.ts";
@@ -38,12 +29,7 @@ const closeWaitMs = 1_000;
 const lateSamplesMs = 90_000;
 const hourMs = 3_600_000;
 
-export interface UsageCopyModules {
-  readonly disk: Disk;
-  readonly clock: Clock;
-  readonly log: Log;
-}
-
+type UsageCopyModules = Pick<Environment, "clock" | "log"> & { readonly disk: Disk };
 export type CopyRequest = NewRequest<"copyUsage">["value"];
 export type CopyAnswer = Omit<UsageCopyAnswer, "number">;
 
@@ -52,10 +38,9 @@ export class UsageCopy implements LocalUsageCopy {
   readonly #writing: ProblemLog;
   readonly #startedMs: number;
   /** The monotonic time of each file's last sample, least recent first. */
-  #files: Map<string, number> | undefined;
-  /**
-   * By the name of each series that has just been erased: the anonymous series that takes its late samples, as zeros.
-   */
+  readonly #files = new Map<string, number>();
+  #isListed = false;
+  /** By the name of a series that has just been erased: the anonymous one that takes its late samples, as zeros. */
   readonly #erased = new Map<string, { readonly blankName: string; readonly untilMs: number }>();
   #queue: Promise<unknown> = Promise.resolve();
   #openRequests = 0;
@@ -77,14 +62,12 @@ export class UsageCopy implements LocalUsageCopy {
   }
 
   async names(): Promise<string[]> {
-    return (await this.#inTurn(async (files) => [...files.keys()])) ?? [];
+    return (await this.#inTurn(async () => [...this.#files.keys()])) ?? [];
   }
 
-  /**
-   * The first slots of a file; a *slot* has the samples of one period. A missing or unreadable file counts as empty.
-   */
+  /** A file's first slots, each with the samples of one period. A missing or unreadable file counts as empty. */
   async read(name: string, kind: Kind, slots = fileSlots): Promise<Slots> {
-    const file = await this.#inTurn(async (files) => (files.has(name) ? this.#read(name, kind, slots) : undefined));
+    const file = await this.#inTurn(async () => (this.#files.has(name) ? this.#read(name, kind, slots) : undefined));
     return file ?? new Slots(name, kind, slots);
   }
 
@@ -98,23 +81,20 @@ export class UsageCopy implements LocalUsageCopy {
     for (const [name, { untilMs }] of this.#erased)
       if (untilMs < this.#modules.clock.monotonic()) this.#erased.delete(name);
     const stored: (boolean | undefined)[] = [];
-    for (const each of samples) stored.push(await this.#inTurn((files) => this.#add(each, files)));
+    for (const each of samples) stored.push(await this.#inTurn(() => this.#add(each)));
     if (samples.length > 0 && stored.every(Boolean)) this.#writing.recovered();
     const kind = kindOf(series);
-    if (kind && blocks.length > 0)
-      stored.push(await this.#inTurn((files) => this.#merge(series, kind, blocks, tick, files)));
-    const file = kind && digests.length > 0 ? await this.read(series, kind) : undefined;
+    if (kind && blocks.length > 0) stored.push(await this.#inTurn(() => this.#merge(series, kind, blocks, tick)));
+    using file = kind && digests.length > 0 ? await this.read(series, kind) : undefined;
     const names = wantsNames ? await this.names() : [];
     this.#openRequests -= 1;
     if (samples.length > 0 && this.#modules.clock.monotonic() >= this.#sweepMs) void this.#removeExpired(tick);
-    const answer = {
+    return {
       digests: file?.digests(tick) ?? [],
       blocks: file?.blocksFor(digests, tick).slice(0, blocksPerMessage) ?? [],
       names,
       isIncomplete: this.#deletedBytes > 0 || !stored.every(Boolean),
     };
-    file?.release();
-    return answer;
   }
 
   /**
@@ -122,24 +102,26 @@ export class UsageCopy implements LocalUsageCopy {
    * of 0, because samples that simply vanished would be reported as gaps. False: it failed.
    */
   async erase(services: readonly string[], key: string): Promise<boolean> {
-    const isDone = await this.#inTurn(async (files) => {
-      for (const [at, service] of services.entries()) {
-        for (const kind of ["service", "site"] as const) {
-          const name = seriesName(kind, service);
-          const blankName = seriesName(kind, `${erasedKeyPrefix}${key}-${at}`);
-          this.#erased.set(name, { blankName, untilMs: this.#modules.clock.monotonic() + lateSamplesMs });
-          if (!files.has(name)) continue;
-          // A user may have deleted the file.
-          const stored = await this.#read(name, kind).catch(() => new Slots(name, kind, fileSlots));
-          const { bytes } = stored.blankAs(blankName);
-          if (!files.has(blankName)) await this.#withFile(blankName, true, (file) => file.write(bytes, 0));
-          files.set(blankName, files.get(blankName) ?? -Infinity);
-          await this.#remove(name, files);
-        }
-      }
+    const isDone = await this.#inTurn(async () => {
+      for (const [at, service] of services.entries())
+        for (const kind of ["service", "site"] as const)
+          await this.#erase(kind, seriesName(kind, service), seriesName(kind, `${erasedKeyPrefix}${key}-${at}`));
       return true;
     });
     return isDone ?? false;
+  }
+
+  async #erase(kind: Kind, name: string, blankName: string): Promise<void> {
+    this.#erased.set(name, { blankName, untilMs: this.#modules.clock.monotonic() + lateSamplesMs });
+    if (!this.#files.has(name)) return;
+    if (!this.#files.has(blankName)) {
+      // A user may have deleted the file.
+      using stored = await this.#read(name, kind).catch(() => new Slots(name, kind, fileSlots));
+      await using file = await this.#create(blankName);
+      await file.write(stored.blankAs(blankName).bytes, 0);
+      this.#files.set(blankName, -Infinity);
+    }
+    await this.#remove(name);
   }
 
   /** `isBorrowed`: a temporary copy of Skep's takes up space that will come back, so nothing is deleted for it. */
@@ -147,7 +129,7 @@ export class UsageCopy implements LocalUsageCopy {
     const neededBytes = Math.min(freeBytesMin, totalBytes * freeShareMin);
     if (freeBytes > 2 * neededBytes + this.#deletedBytes) this.#deletedBytes = 0;
     // The files are sparse. Only `#shrink` finds out how far below this bound they are.
-    const deletableBytes = (this.#files?.size ?? 0) * monthRing.slots * slotBytesOf("site");
+    const deletableBytes = this.#files.size * monthRing.slots * slotBytesOf("site");
     const room = { lackingBytes: neededBytes - freeBytes, deletableBytes, isBorrowed };
     this.#shortage = shortageAfter(this.#shortage, room, this.#modules.clock.monotonic());
     if (this.#shortage.mustDelete) await this.#shrink(room.lackingBytes, beforeDeletion);
@@ -163,88 +145,88 @@ export class UsageCopy implements LocalUsageCopy {
   }
 
   /** Runs the operation after all earlier ones. Undefined: it failed. */
-  #inTurn<T>(operation: (files: Map<string, number>) => Promise<T>): Promise<T | undefined> {
-    const result = this.#queue
-      .then(async () => (this.#isClosed ? undefined : operation((this.#files ??= await this.#list()))))
-      .catch((error: unknown) => {
-        this.#writing.failed({ error: messageOf(error) });
-        return undefined;
-      });
+  #inTurn<T>(operation: () => Promise<T>): Promise<T | undefined> {
+    const run = async () => {
+      if (this.#isClosed) return undefined;
+      const names = this.#isListed ? [] : await this.#modules.disk.list(usageDirectory);
+      for (const name of names.filter(kindOf)) this.#files.set(name, -Infinity);
+      this.#isListed = true;
+      return operation();
+    };
+    const result = this.#queue.then(run).catch((error: unknown) => {
+      this.#writing.failed({ error: messageOf(error) });
+      return undefined;
+    });
     this.#queue = result;
     return result;
   }
 
-  async #list(): Promise<Map<string, number>> {
-    const names = await this.#modules.disk.list(usageDirectory);
-    return new Map(names.filter(kindOf).map((name) => [name, -Infinity]));
+  async #read(name: string, kind: Kind, slots = fileSlots): Promise<Slots> {
+    await using file = await this.#modules.disk.open(pathOf(name));
+    const content = await file.read(Math.min(slots * slotBytesOf(kind), await file.size()), 0);
+    const read = new Slots(name, kind, slots, content);
+    free(own(content));
+    return read;
   }
 
-  #read(name: string, kind: Kind, slots = fileSlots): Promise<Slots> {
-    return this.#withFile(name, false, (file) => readSlots(file, name, kind, slots));
-  }
-
-  async #add({ series, ticks, values }: UsageSamples, files: Map<string, number>): Promise<boolean> {
+  async #add({ series, ticks, values }: UsageSamples): Promise<boolean> {
     const blankName = this.#erased.get(series)?.blankName;
-    if (blankName) return this.#add({ series: blankName, ticks, values: values.map(() => 0) }, files);
+    if (blankName) return this.#add({ series: blankName, ticks, values: values.map(() => 0) });
     const kind = kindOf(series);
-    if (kind === undefined || !(await this.#makeRoomFor(series, files))) return true;
+    if (kind === undefined || !(await this.#makeRoomFor(series))) return true;
     const width = figuresOf[kind].length;
     const slotBytes = slotBytesOf(kind);
-    files.delete(series);
-    files.set(series, this.#modules.clock.monotonic());
-    await this.#withFile(series, true, async (file) => {
-      // A file has two ring buffers: a fine one for the last day, and a coarse one for the longer history. A *tick* is
-      // the time of a sample.
-      for (const ring of [minuteRing, monthRing]) {
-        for (const position of new Set(ticks.map((tick) => positionOf(ring, tick)))) {
-          const slot = new Slots(series, kind, 1, await file.read(slotBytes, position * slotBytes));
-          for (const [at, tick] of ticks.entries())
-            if (positionOf(ring, tick) === position) slot.add(ring, tick, values.slice(at * width, (at + 1) * width));
-          await file.write(slot.bytes, position * slotBytes);
-        }
+    this.#files.delete(series);
+    this.#files.set(series, this.#modules.clock.monotonic());
+    await using file = await this.#create(series);
+    // A *tick* is the time of a sample. Each goes into the fine ring of the last day, and the coarse one of the month.
+    for (const ring of [minuteRing, monthRing]) {
+      for (const position of new Set(ticks.map((tick) => positionOf(ring, tick)))) {
+        const slot = new Slots(series, kind, 1, await file.read(slotBytes, position * slotBytes));
+        for (const [at, tick] of ticks.entries())
+          if (positionOf(ring, tick) === position) slot.add(ring, tick, values.slice(at * width, (at + 1) * width));
+        await file.write(slot.bytes, position * slotBytes);
       }
-    });
+    }
     return true;
   }
 
-  async #merge(name: string, kind: Kind, blocks: readonly UsageBlock[], tick: number, files: Map<string, number>) {
+  async #merge(name: string, kind: Kind, blocks: readonly UsageBlock[], tick: number): Promise<boolean> {
     // The disk is nearly full, or was until history was deleted, so nothing from other copies is stored.
     if (this.#shortage.sinceMs !== undefined || this.#deletedBytes > 0) return false;
-    if (this.#erased.has(name) || (!files.has(name) && files.size >= seriesMax)) return true;
-    files.set(name, files.get(name) ?? -Infinity);
-    await this.#withFile(name, true, async (file) => {
-      const stored = await readSlots(file, name, kind, fileSlots);
-      const changed = stored.merge(blocks, tick);
-      stored.release();
-      for (const { index, slots } of changed) await file.write(slots, index * slots.length);
-    });
+    if (this.#erased.has(name) || !this.#hasRoomFor(name)) return true;
+    this.#files.getOrInsert(name, -Infinity);
+    await using file = await this.#create(name);
+    using stored = await this.#read(name, kind);
+    for (const { index, slots } of stored.merge(blocks, tick)) await file.write(slots, index * slots.length);
     return true;
+  }
+
+  #hasRoomFor(name: string): boolean {
+    return this.#files.has(name) || this.#files.size < seriesMax;
   }
 
   /** At the limit, a new series replaces the one that has been idle for longest. */
-  async #makeRoomFor(name: string, files: Map<string, number>): Promise<boolean> {
-    if (files.has(name) || files.size < seriesMax) return true;
-    const [[oldest, writtenMs] = ["", Infinity]] = files;
+  async #makeRoomFor(name: string): Promise<boolean> {
+    if (this.#hasRoomFor(name)) return true;
+    const [[oldest, writtenMs] = ["", Infinity]] = this.#files;
     // After a start, a file that is still in use has had no sample yet.
-    if (Math.max(writtenMs, this.#startedMs) > this.#modules.clock.monotonic() - hourMs) {
-      if (this.#hasWarnedOfLimit) return false;
-      this.#hasWarnedOfLimit = true;
-      // @log The swarm has too many nodes, services and sites, so the usage of new ones is not stored.
-      this.#modules.log.warn("no room for more series of usage", { series: name });
-      return false;
-    }
-    await this.#remove(oldest, files);
-    return true;
+    const isIdle = Math.max(writtenMs, this.#startedMs) <= this.#modules.clock.monotonic() - hourMs;
+    if (isIdle) return this.#remove(oldest).then(() => true);
+    // @log The swarm has too many nodes, services and sites, so the usage of new ones is not stored.
+    if (!this.#hasWarnedOfLimit) this.#modules.log.warn("no room for more series of usage", { series: name });
+    this.#hasWarnedOfLimit = true;
+    return false;
   }
 
   async #removeExpired(tick: number): Promise<void> {
     const nowMs = this.#modules.clock.monotonic();
     this.#sweepMs = nowMs + 24 * hourMs;
     for (const name of await this.names()) {
-      await this.#inTurn(async (files) => {
+      await this.#inTurn(async () => {
         const kind = kindOf(name);
-        const isIdle = (files.get(name) ?? nowMs) < nowMs - hourMs;
-        if (kind && isIdle && (await this.#read(name, kind)).isExpired(tick)) await this.#remove(name, files);
+        const isIdle = (this.#files.get(name) ?? nowMs) < nowMs - hourMs;
+        if (kind && isIdle && (await this.#read(name, kind)).isExpired(tick)) await this.#remove(name);
       });
     }
   }
@@ -254,14 +236,12 @@ export class UsageCopy implements LocalUsageCopy {
     const chosen = new Map<string, Kind>();
     let bytes = 0;
     // The series of nodes show where the history has gaps, so they all go, and first.
-    for (const name of (await this.names()).sort(
-      (a, b) => Number(kindOf(b) === "node") - Number(kindOf(a) === "node"),
-    )) {
+    const isNode = (name: string) => Number(kindOf(name) === "node");
+    for (const name of (await this.names()).sort((a, b) => isNode(b) - isNode(a))) {
       const kind = kindOf(name);
       if (kind === undefined || (bytes >= lackingBytes && kind !== "node")) break;
-      const file = await this.read(name, kind);
+      using file = await this.read(name, kind);
       bytes += file.usedIn(monthRing) * slotBytesOf(kind);
-      file.release();
       chosen.set(name, kind);
     }
     if (bytes < lackingBytes) return;
@@ -270,36 +250,23 @@ export class UsageCopy implements LocalUsageCopy {
     // @log Free some space. This manager keeps the last day, and then gets the rest back from the other managers.
     this.#modules.log.warn("disk nearly full, deleting usage history", { bytes });
     for (const [name, kind] of chosen)
-      await this.#inTurn(() =>
-        this.#withFile(name, false, (file) => file.truncate(monthRing.first * slotBytesOf(kind))),
-      );
+      await this.#inTurn(async () => {
+        await using file = await this.#modules.disk.open(pathOf(name));
+        await file.truncate(monthRing.first * slotBytesOf(kind));
+      });
   }
 
-  async #remove(name: string, files: Map<string, number>): Promise<void> {
-    await this.#modules.disk.remove(`${usageDirectory}/${name}`);
-    files.delete(name);
+  async #remove(name: string): Promise<void> {
+    await this.#modules.disk.remove(pathOf(name));
+    this.#files.delete(name);
   }
 
-  async #withFile<T>(name: string, create: boolean, use: (file: DiskFile) => Promise<T>): Promise<T> {
+  /** Opens a file, and creates it if need be. A user may delete the directory at any time. */
+  #create(name: string): Promise<DiskFile> {
     const { disk } = this.#modules;
-    const path = `${usageDirectory}/${name}`;
-    // A user may delete the directory at any time.
-    const file = await disk.open(path, { create }).catch(async (error: unknown) => {
-      if (!create) throw error;
-      await disk.makeDirectory(usageDirectory);
-      return disk.open(path, { create });
-    });
-    try {
-      return await use(file);
-    } finally {
-      await file.close();
-    }
+    const open = () => disk.open(pathOf(name), { create: true });
+    return open().catch(() => disk.makeDirectory(usageDirectory).then(open));
   }
 }
 
-async function readSlots(file: DiskFile, name: string, kind: Kind, count: number): Promise<Slots> {
-  const content = await file.read(Math.min(count * slotBytesOf(kind), await file.size()), 0);
-  const slots = new Slots(name, kind, count, content);
-  free(own(content));
-  return slots;
-}
+const pathOf = (name: string): string => `${usageDirectory}/${name}`;

@@ -71,11 +71,8 @@ export class Slots {
     this.#seed = name.split("").reduce((hash, letter) => mixed(hash, letter.charCodeAt(0)), 1);
   }
 
-  /**
-   * Frees the bytes. A comparison reads half a megabyte for each series, and the process would keep the memory that those
-   * took until V8 collected them.
-   */
-  release(): void {
+  /** Frees the bytes at once. A comparison reads half a megabyte for each series, faster than V8 collects it. */
+  [Symbol.dispose](): void {
     free(own(this.bytes));
   }
 
@@ -175,7 +172,7 @@ export class Slots {
     });
   }
 
-  /** A copy, because it may be sent after `release`. */
+  /** A copy, because it may be sent after the bytes are freed. */
   #block(index: number): UsageBlock {
     const length = blockSlots * this.#width * 4;
     return { index, slots: Buffer.from(this.bytes.subarray(index * length, (index + 1) * length)) };
