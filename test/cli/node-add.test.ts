@@ -11,6 +11,7 @@ const build = JSON.stringify({ version: "0.11.0", arch: "amd64", node: "26.0.0",
 test.each([
   ["0.9.0", false, /^The package for ssh:\/\/new is Skep 0.11.0, but .* 0.9.0. They cannot .*\nNothing was changed/],
   ["0.13.0", false, /They cannot share a swarm/],
+  ["1.11.0", false, /They cannot share a swarm/],
   ["0.10.0", true, /^WARNING: The package .* the manager runs 0.10.0/],
   ["0.11.0", true, /^(?!WARNING)/],
 ])("with a manager of %s, node add installs 0.11.0: %s", async (Version, installs, printed) => {

@@ -1,10 +1,13 @@
 // `swarm upgrade` against hosts in memory. test/e2e/install/node-add.long.test.ts runs it on real hosts.
 import { createHash } from "node:crypto";
+import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { runCli } from "../../src/cli/index.ts";
 import { exampleOf, missingLines } from "../support/manual.ts";
 import { answer, fakeIo } from "./support/io.ts";
 
+/** The package's own release, for as long as that is below 1.0. */
+const lastOfMajor0 = /^0\.\d+/.exec(JSON.parse(readFileSync("package.json", "utf8")).version)?.[0];
 const tarball = "skep-2.0.0-linux-amd64.tar.gz";
 const files = { [`r/${tarball}`]: "", "r/SHA256SUMS": `${createHash("sha256").digest("hex")}  ${tarball}\n` };
 const build = (version: string) => JSON.stringify({ version, arch: "amd64", node: "26.0.0", digest: version });
@@ -103,6 +106,10 @@ describe("swarm upgrade", () => {
     ["0.10.0", "0.11.0", undefined],
     ["0.10.2", "0.11.1-rc.1", undefined],
     ["0.10.0", "0.12.0", "0.11"],
+    ["0.10.0", "1.0.0", lastOfMajor0],
+    [`${lastOfMajor0}.3`, "1.0.0", undefined],
+    [`${lastOfMajor0}.3`, "1.1.0", "1.0"],
+    [`${lastOfMajor0}.3`, "2.0.0", "1.0"],
   ])("from %s to %s needs a step to %s first", async (version, release, step) => {
     const swarm = Object.assign(swarmOf("m1 m2 m3"), { release });
     for (const name of ["m1", "m2", "m3"]) swarm.host(name).version = version;
