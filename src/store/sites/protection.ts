@@ -109,12 +109,21 @@ function partAt<Route extends ServedRoute>(
     const { guard, value } = held;
     // An empty value means that the rule's setting is unknown, so nobody may enter.
     if (stripsTooMuch || !value) return [held];
-    if (guard.key === "password" && sitePayloadOf(view, "secret", value).fault) return [held];
+    if (guard.key === "password") return lackingPassword(view, held, value);
     // A *closure* says why single sign-on cannot work, for example because no route serves its address.
     const closure = guard.key === "auth" ? signInClosure(rows, held, routesOfName) : undefined;
     return closure ? [{ ...held, closure }] : [];
   });
   return { ...address, route, guards, lacking };
+}
+
+/** Empty if the proxies can use the secret. One that exists but is invalid needs new content, and no other label. */
+function lackingPassword(view: View, held: HeldGuard, secret: string): SitePart<never>["lacking"] {
+  const { fault, isMissing } = sitePayloadOf(view, "secret", secret);
+  if (fault === undefined) return [];
+  if (isMissing) return [held];
+  const reason = `the password of ${held.route} cannot use secret ${secret}: ${fault}`;
+  return [{ ...held, closure: { reason, remedy: `'skep secret rotate ${secret} FILE' with valid users` } }];
 }
 
 function specOfId(view: View, serviceId: string): ServiceSpec | undefined {

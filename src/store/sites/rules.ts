@@ -48,10 +48,17 @@ export function siteRulesOf(view: View, service: Service): ProxyRules {
   };
 }
 
+interface SitePayload {
+  readonly text?: string;
+  /** Why the proxies cannot use it. */
+  readonly fault?: string;
+  readonly isMissing?: true;
+}
+
 /** The passwords in the current version of a secret, or the page in that of a config. */
-export function sitePayloadOf(view: View, kind: PayloadKind, name: string): { text?: string; fault?: string } {
+export function sitePayloadOf(view: View, kind: PayloadKind, name: string): SitePayload {
   const [current] = [...view.table(kind).by("name", nameKey(name))].sort((a, b) => b.number - a.number);
-  if (current === undefined || payloadName(current) !== name) return { fault: "it does not exist" };
+  if (current === undefined || payloadName(current) !== name) return { fault: "it does not exist", isMissing: true };
   if (current.spec?.templating?.name) return { fault: "it is a template" };
   const text = new TextDecoder().decode(current.spec?.data);
   if (kind === "config") {

@@ -227,6 +227,23 @@ describe("a removed protected route", () => {
     expect((await skep("site ls")).out).toMatch(/failed .* the password of a.test no longer exists/);
   });
 
+  test("blames the secret, and not a label, if its users are invalid", async () => {
+    const { skep, deploy, statuses } = await start();
+    await deploy({ web: locked });
+    await deploy({ api }, "", "blog");
+    await skep("stack rm shop");
+    expect(await skep("secret create shop_users -", { stdin: "ann:plain" })).toMatchObject({ exit: 0 });
+    expect(await statuses("a.test/api")).toEqual([404]);
+    for (const line of ["service explain blog_api", "site ls"]) {
+      const { out } = await skep(line);
+      expect(out).toContain("the password of a.test cannot use secret shop_users: line 1 is not a user with a bcrypt");
+      expect(out).not.toContain("skep.http.password");
+    }
+    expect((await skep("service explain blog_api")).out).toContain("'skep secret rotate shop_users FILE'");
+    expect(await skep("secret rotate shop_users -", { stdin: users.ann })).toMatchObject({ exit: 0 });
+    expect(await statuses("a.test/api")).toEqual([401]);
+  });
+
   test.each(["service rm shop_web", "stack rm shop", "service update --http b.test:80 shop_web"])(
     "does not return without its labels after '%s'",
     async (line) => {

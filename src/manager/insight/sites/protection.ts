@@ -69,7 +69,7 @@ export class ProtectionEvaluator {
     const [lacking] = part?.lacking ?? [];
     if (lacking === undefined) return undefined;
     const { label, open, noun } = lacking.guard;
-    // `closure` says why single sign-on cannot work. Any other guard is lacking because its setting or secret is gone.
+    // `closure` says why single sign-on or a secret cannot work. Otherwise the guard's setting or secret is gone.
     if (lacking.closure) return { ...lacking.closure, reason: `it returns 404, because ${lacking.closure.reason}` };
     return {
       reason: `it returns 404, because the ${noun} of ${lacking.route} no longer exists`,
