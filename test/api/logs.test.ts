@@ -2,7 +2,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest"
 import { SwarmError } from "../../src/base/index.ts";
 import type { LogReadOptions } from "../../src/gen/skep/v1/logs.ts";
 import { TaskState } from "../../src/gen/skep/v1/objects.ts";
-import { type LogPart, type LogSelector, newTask } from "../../src/model/index.ts";
+import { type LogPart, type LogSelector, newTask, type SwarmLine } from "../../src/model/index.ts";
 import { apiFixture, type Fixture, serviceBody } from "./fixture.ts";
 
 const ids = "com.docker.swarm.node.id=n1,com.docker.swarm.service.id=s1,com.docker.swarm.task.id=t1";
@@ -41,15 +41,11 @@ beforeEach(() => {
 });
 
 const get = (path: string) => fixture.ask("GET", path);
-const lineOrigin = { timestamp, nodeId: "n1", serviceId: "s1", taskId: "t1" };
-function aLine(text: string, options: { readonly isStderr?: boolean; readonly details?: string } = {}): LogPart {
-  const line = { taskId: "t1", timestamp, isStderr: false, details: "", ...options, data: Buffer.from(text) };
-  return { kind: "lines", lines: [{ ...lineOrigin, content: { $case: "line", line } }] };
+function aLine(text: string, options: Partial<SwarmLine> = {}): LogPart {
+  const line = { nodeId: "n1", serviceId: "s1", taskId: "t1", timestamp, isStderr: false, details: "" };
+  return { kind: "lines", lines: [{ ...line, ...options, data: Buffer.from(text) }] };
 }
-const warning: LogPart = {
-  kind: "lines",
-  lines: [{ ...lineOrigin, content: { $case: "warning", text: "n2 is gone" } }],
-};
+const warning = aLine("n2 is gone", { timestamp: "", isStderr: true });
 
 /** The stream and the payload of each frame. */
 function framesOf(text: string): (readonly [number, string])[] {
@@ -199,14 +195,14 @@ describe("lines", () => {
     expect(text).toMatch(/Error grabbing logs: .* the connection to the leader was lost: request the logs again/);
   });
 
-  test("a gap is reported on stderr so that the stream continues, unless the client asked for no stderr", async () => {
+  test("a gap is reported on stderr so that the stream continues, and gets the present time", async () => {
     parts = [warning, aLine("one")];
     const { text } = await get("/services/web/logs?stdout=1&stderr=1&follow=1&details=1");
     expect(framesOf(text)).toEqual([
       [2, `${ids} n2 is gone\n`],
       [1, `${ids} one\n`],
     ]);
-    const bare = await get("/services/web/logs?stdout=1&follow=1");
-    expect(framesOf(bare.text)).toEqual([[1, "one\n"]]);
+    const timed = await get("/services/web/logs?stdout=1&stderr=1&follow=1&timestamps=1");
+    expect(framesOf(timed.text)[0]).toEqual([2, expect.stringMatching(/^\d{4}-\S+Z n2 is gone\n$/)]);
   });
 });

@@ -191,13 +191,9 @@ describe("the quirks of Docker's API", () => {
   test("16, 17: lines of logs carry node, service and task, in frames with their length", async () => {
     const data = Buffer.from("hello");
     const line = { taskId: "t1", timestamp: "2026-11-20T14:43:29.777974851Z", isStderr: true, data, details: "" };
-    const content = { $case: "line", line } as const;
     fixture.node.parts.logs = {
       async *subscribe() {
-        yield {
-          kind: "lines",
-          lines: [{ timestamp: line.timestamp, nodeId: "n1", serviceId: "s1", taskId: "t1", content }],
-        };
+        yield { kind: "lines", lines: [{ ...line, nodeId: "n1", serviceId: "s1" }] };
       },
     };
     const { text, headers } = await ask("GET", "/services/Web/logs?stdout=1&details=1");

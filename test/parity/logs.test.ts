@@ -51,11 +51,9 @@ describe("missing logs", () => {
     swarm.publish("b").lines(1).cut();
     await reader.over;
     expect(reader.content).toEqual(["b 1", missing("node a is not available, node b disconnected unexpectedly")]);
-    const [frame, bare] = [true, false].map((framed) =>
-      encodeErrorFrame("rpc error: …", { framed, timestamps: true, details: true }),
-    );
+    const [frame, bare] = [true, false].map((framed) => encodeErrorFrame("Unknown", "…", framed));
     expect(frame?.[0]).toBe(3);
-    expect(Buffer.from(bare ?? []).toString()).toBe("Error grabbing logs: rpc error: …\r\n");
+    expect(Buffer.from(bare ?? []).toString()).toBe("Error grabbing logs: rpc error: code = Unknown desc = …\r\n");
   });
 
   // R-906†: `--follow` reports a missing node at once, and resumes when the node returns. Lines in transit may be lost.
@@ -170,7 +168,7 @@ test.each([
   ],
 ])("%s", (_, format, text) => {
   const line = { timestamp: "2026", data: Buffer.from("hi"), details: "", isStderr: false };
-  const bytes = encodeLogLine(line, { nodeId: "n", serviceId: "s", taskId: "t" }, format);
+  const bytes = encodeLogLine({ ...line, nodeId: "n", serviceId: "s", taskId: "t" }, format);
   const content = Buffer.from(bytes).toString();
   if (typeof text === "string") expect(content).toBe(text);
   else expect(content).toMatch(text);

@@ -269,13 +269,14 @@ class Reader {
     for await (const part of parts) {
       if (part.kind === "incomplete") this.texts.push(part.text);
       else
-        for (const { content, taskId } of part.lines) {
-          const text = content.$case === "line" ? content.line.data.toString() : content.text;
+        for (const { data, taskId, timestamp, isStderr } of part.lines) {
+          const text = data.toString();
           this.texts.push(text);
           (this.byTask[taskId] ??= []).push(text);
-          if (content.$case !== "line") continue;
-          this.times.push(content.line.timestamp);
-          this.streams.add(`${content.line.isStderr ? "stderr" : "stdout"} ${text}`);
+          // A warning has no timestamp.
+          if (timestamp === "") continue;
+          this.times.push(timestamp);
+          this.streams.add(`${isStderr ? "stderr" : "stdout"} ${text}`);
         }
       if (pauseMs !== undefined) await new Promise<void>((resolve) => this.#cluster.clock.after(pauseMs, resolve));
     }

@@ -14,27 +14,17 @@ const textLengthMax = 200;
 /** @limit Sites: values of `skep site logs --status` */
 const statusesMax = 20;
 
-export interface LogQuery {
-  readonly read: LogReadOptions;
-  readonly timestamps: boolean;
-  readonly details: boolean;
-}
-
-export function decodeLogQuery(query: Query): LogQuery {
+export function decodeLogQuery(query: Query): LogReadOptions {
   const stdout = query.looseFlag("stdout");
   const stderr = query.looseFlag("stderr");
   if (!stdout && !stderr) throw invalidArgument("Bad parameters: you must choose at least one stream");
   return {
-    read: {
-      follow: query.looseFlag("follow"),
-      tail: parseTail(query.get("tail")),
-      since: parseSince(query.get("since")),
-      stdout,
-      stderr,
-      filter: parseFilter(query),
-    },
-    timestamps: query.looseFlag("timestamps"),
-    details: query.looseFlag("details"),
+    follow: query.looseFlag("follow"),
+    tail: parseTail(query.get("tail")),
+    since: parseSince(query.get("since")),
+    stdout,
+    stderr,
+    filter: parseFilter(query),
   };
 }
 
@@ -85,12 +75,9 @@ function parseTail(text: string): number | undefined {
 /** Seconds since 1970 with a fraction; "": from the beginning. */
 function parseSince(text: string): string {
   if (/^-?0*(\.0*)?$/.test(text)) return "";
-  if (!/^-?\d{1,18}(\.\d{1,9})?$/.test(text)) {
-    throw invalidArgument(
-      `could not parse since timestamp: ${JSON.stringify(text.slice(0, 100))} is not a number of seconds`,
-    );
-  }
-  return text.startsWith("-") ? "" : text;
+  if (/^-?\d{1,18}(\.\d{1,9})?$/.test(text)) return text.startsWith("-") ? "" : text;
+  const quoted = JSON.stringify(text.slice(0, 100));
+  throw invalidArgument(`could not parse since timestamp: ${quoted} is not a number of seconds`);
 }
 
 function invalidArgument(text: string): SwarmError {

@@ -1,7 +1,7 @@
 // Encodes log lines for Docker's clients: frames with an 8-byte header, or plain lines if the service has a terminal.
 
 import { frameOf } from "../../base/index.ts";
-import type { LogLine } from "../../gen/skep/v1/logs.ts";
+import type { SwarmLine } from "../../model/index.ts";
 
 export interface LogFormat {
   /** False: the service has a terminal. */
@@ -10,47 +10,24 @@ export interface LogFormat {
   readonly details: boolean;
 }
 
-/** The origin of a line. */
-export interface LogContext {
-  readonly nodeId: string;
-  readonly serviceId: string;
-  readonly taskId: string;
-}
-
-/** 1: stdout. 2: stderr. 3: an error of the daemon, at which a client ends. */
-export type LogStream = 1 | 2 | 3;
-
 /** `[timestamp ][details ]line` and its line break. */
-export function encodeLogLine(
-  { timestamp, data, details, isStderr }: Pick<LogLine, "timestamp" | "data" | "details" | "isStderr">,
-  context: LogContext,
-  format: LogFormat,
-): Uint8Array {
-  const before =
-    (format.timestamps ? `${timestamp} ` : "") + (format.details ? `${encodeDetails(context, details)} ` : "");
-  return encodeText(isStderr ? 2 : 1, before, data, format);
+export function encodeLogLine(line: SwarmLine, { framed, timestamps, details }: LogFormat): Uint8Array {
+  const prefix = (timestamps ? `${line.timestamp} ` : "") + (details ? `${encodeDetails(line)} ` : "");
+  return encodeText(line.isStderr ? 2 : 1, [Buffer.from(prefix), line.data], framed);
 }
 
-/** An error of the daemon, sent as a frame of its own. */
-export function encodeErrorFrame(text: string, format: Pick<LogFormat, "framed">): Uint8Array {
-  return encodeText(3, `Error grabbing logs: ${text}`, new Uint8Array(0), format);
+/** An error of the daemon, at which a client ends. */
+export function encodeErrorFrame(code: "Unknown" | "Unavailable", text: string, framed: boolean): Uint8Array {
+  return encodeText(3, [Buffer.from(`Error grabbing logs: rpc error: code = ${code} desc = ${text}`)], framed);
 }
 
-function encodeText(
-  stream: LogStream,
-  before: string,
-  data: Uint8Array,
-  { framed }: Pick<LogFormat, "framed">,
-): Uint8Array {
-  const line = Buffer.concat([Buffer.from(before), data, Buffer.from(framed ? "\n" : "\r\n")]);
+function encodeText(stream: 1 | 2 | 3, parts: readonly Uint8Array[], framed: boolean): Uint8Array {
+  const line = Buffer.concat([...parts, Buffer.from(framed ? "\n" : "\r\n")]);
   return framed ? frameOf(stream, line) : line;
 }
 
-/**
- * `key=value,…` sorted by key, escaped as in a query. Every line has the keys of the context, because the CLI fails
- * without them.
- */
-function encodeDetails({ nodeId, serviceId, taskId }: LogContext, others: string): string {
+/** `key=value,…`, sorted by key and escaped as in a query. Docker's CLI fails on a line without the three IDs. */
+function encodeDetails({ nodeId, serviceId, taskId, details: others }: SwarmLine): string {
   const own = [
     `com.docker.swarm.node.id=${nodeId}`,
     `com.docker.swarm.service.id=${serviceId}`,

@@ -2,7 +2,7 @@
 
 import { millis, wallTime } from "../../base/index.ts";
 import { Tombstone } from "../../gen/skep/v1/tombstone.ts";
-import { forgottenUntilMs, journalDaysMs, notedSinceMs, recordsAfter } from "../../manager/control/index.ts";
+import { forgottenUntilMs, journalDaysMs, notedSinceMs, recordsAfter, type View } from "../../manager/control/index.ts";
 import { type LogGap, logTimeText, type PastRange, readsLogsOf } from "../../model/index.ts";
 import type { LeaderCall } from "../call.ts";
 
@@ -22,11 +22,11 @@ export function removals({ control, rights }: LeaderCall) {
   // The trail is not needed once tombstones have been written for as long as the journal reaches back.
   const records = notedSinceMs(view) > control.swarmTime() - journalDaysMs ? recordsAfter(view, 0) : [];
   for (const { object, action, result, objectId: id, name, timeMs } of records) {
-    if (!/^(service|node) remove ok$/.test(`${object} ${action} ${result}`) || view.table("tombstone").get(id))
-      continue;
+    const isNode = object === "node";
+    const isRemoval = (isNode || object === "service") && action === "remove" && result === "ok";
+    if (!isRemoval || view.table("tombstone").get(id)) continue;
     // The stack is guessed from a deploy of that service, or else from its name: `shop_web` → `shop`.
     const stack = deploys.find(({ services }) => services.includes(name))?.stack ?? /^(.+?)_/.exec(name)?.[1];
-    const isNode = object === "node";
     const tombstone = Tombstone.fromPartial({ id, isNode, name, stack, meta: { createdAt: wallTime(timeMs) } });
     all.unshift({ ...tombstone, isWithheld: !isNode && !readsLogsOf(rights, undefined) });
   }
@@ -35,12 +35,7 @@ export function removals({ control, rights }: LeaderCall) {
 }
 
 /** Says what these removals may have cost a period. `createdMs`: since when the services existed. */
-export function removalGaps(
-  { control }: LeaderCall,
-  removed: readonly Removed[],
-  period: PastRange,
-  createdMs: number,
-) {
+export function removalGaps(view: View, removed: readonly Removed[], period: PastRange, createdMs: number) {
   const gaps: LogGap[] = [];
   for (const each of removed) {
     // A node that was down before its removal has no logs after that time.
@@ -50,7 +45,7 @@ export function removalGaps(
     const text = `it was removed from the swarm with its logs up to ${logTimeText(endMs)}`;
     if (each.isNode && endMs >= createdMs) gaps.push({ node: each, text });
   }
-  const forgottenMs = forgottenUntilMs(control.view);
+  const forgottenMs = forgottenUntilMs(view);
   const text = `the swarm has forgotten the services and nodes that were removed before ${logTimeText(forgottenMs)}`;
   return forgottenMs > period.sinceMs ? [...gaps, { text }] : gaps;
 }

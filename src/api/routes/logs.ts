@@ -36,13 +36,15 @@ import { atLeader, type Route } from "../route.ts";
 import { leaderPart } from "../to-leader.ts";
 
 export const logRoutes: readonly Route[] = [
-  logRoute("service", serviceLogs),
-  logRoute("task", (call) => {
-    const task = findTask(call.control.view, call.id);
-    return logs(call, { kind: "task", id: task.id }, readOf(call), taskSpecOf(call.control.view, task));
-  }),
+  { ...atLeader("GET", "/services/{id}/logs", ["read", "service", "logs", readsService], serviceLogs), finish },
+  { ...atLeader("GET", "/tasks/{id}/logs", ["read", "task", "logs", readsTask], taskLogs), finish },
   atLeader("GET", "/skep/v1/services/removed", ["read", "service", "logs", filteredByHandler], listRemoved),
 ];
+
+function taskLogs(call: LeaderCall): ApiResponse {
+  const task = findTask(call.control.view, call.id);
+  return logs(call, { kind: "task", id: task.id }, readOf(call), taskSpecOf(call.control.view, task));
+}
 
 /** A request for the past includes the earlier services of the name, and needs no present one. */
 function serviceLogs(call: LeaderCall): ApiResponse {
@@ -52,7 +54,6 @@ function serviceLogs(call: LeaderCall): ApiResponse {
   const removed = read.retained || read.filter?.failed ? removals(call) : undefined;
   const isPresent = [...view.table("service").by("name", nameKey(call.id))].some(({ name }) => name === call.id);
   const gone = isPresent ? undefined : removed?.services.findLast(({ id, name }) => [id, name].includes(call.id));
-  // The removed service's stack is only a guess, so a deployer of some stacks gets none of its lines.
   if (gone?.isWithheld) throw permissionDenied(withheldText(gone), "outside-stacks");
   if (removed && gone) return logs(call, pastSelector(call, gone, removed, read), { ...read, follow: false });
   const service = findService(view, call.id);
@@ -70,7 +71,7 @@ function pastSelector(call: LeaderCall, last: Removed, removed: ReturnType<typeo
   const createdMs = Math.min(last.createdMs, ...readable.map((each) => each.createdMs));
   const fromMs = Math.max(period.sinceMs, createdMs);
   const hasRun = ({ id }: { id: string }) => mayHaveRunOn(view, [last.id, ...namesakeIds], id, fromMs);
-  const gaps = read.since ? removalGaps(call, [...removed.nodes.filter(hasRun), ...earlier], period, createdMs) : [];
+  const gaps = read.since ? removalGaps(view, [...removed.nodes.filter(hasRun), ...earlier], period, createdMs) : [];
   // @compat 0.10: its agents read only the present service.
   const text = "its version of Skep cannot read the logs of removed services";
   const nodes = readable.some((each) => removedMs(each) >= period.sinceMs) ? [...view.table("node").all()] : [];
@@ -93,29 +94,18 @@ function listRemoved(call: LeaderCall): ApiResponse {
 
 /** A request with `since` also reads the lines that nodes retain from removed containers, unless it opts out. */
 function readOf({ query, control }: LeaderCall): LogReadOptions {
-  const { read } = decodeLogQuery(query);
+  const read = decodeLogQuery(query);
+  const isOff = settingOf("log-retention", control.view.cluster) === "off";
   const wantsRetained = read.since && !read.filter?.failed && (query.get("retained") === "" || query.flag("retained"));
-  return wantsRetained && settingOf("log-retention", control.view.cluster) !== "off"
-    ? { ...read, retained: true }
-    : read;
+  return wantsRetained && !isOff ? { ...read, retained: true } : read;
 }
 
-/**
- * Says whether the stream has frames, which its content type does not always show. Code that adds lines must know it.
- */
+/** Says whether the stream has frames, for code that adds lines. The content type does not always show it. */
 const framedHeader = "Skep-Log-Framed";
 const interruptedText = "the connection to the leader was lost: request the logs again to get newer lines";
 
-function logRoute(object: "service" | "task", handle: (call: LeaderCall) => ApiResponse): Route {
-  const rule = object === "service" ? readsService : readsTask;
-  return {
-    ...atLeader("GET", `/${object}s/{id}/logs`, ["read", object, "logs", rule], handle),
-    finish: endingWithError,
-  };
-}
-
 /** If another manager serves the stream and disconnects, the stream still ends with an error for the client. */
-function endingWithError(answer: ApiResponse): ApiResponse {
+function finish(answer: ApiResponse): ApiResponse {
   if (answer.body.kind !== "stream") return answer;
   const { stream } = answer.body;
   const framed = new Headers(answer.headers).get(framedHeader) === "true";
@@ -123,7 +113,7 @@ function endingWithError(answer: ApiResponse): ApiResponse {
     try {
       yield* stream;
     } catch {
-      yield encodeErrorFrame(`rpc error: code = Unavailable desc = ${interruptedText}`, { framed });
+      yield encodeErrorFrame("Unavailable", interruptedText, framed);
     }
   }
   return { ...answer, body: { kind: "stream", stream: wholeFrames() } };
@@ -134,30 +124,26 @@ const framesSince = "1.42";
 
 function logs(call: LeaderCall, selector: LogSelector, read: LogReadOptions, spec?: ServiceSpec): ApiResponse {
   const { request, query, shared, version } = call;
-  const { timestamps, details } = decodeLogQuery(query);
-  const format = { framed: !spec?.task?.container?.tty, timestamps, details };
+  const framed = !spec?.task?.container?.tty;
+  const format = { framed, timestamps: query.looseFlag("timestamps"), details: query.looseFlag("details") };
   const parts = leaderPart(call, "logs").subscribe(selector, read, request.closed());
-  const kind = format.framed && !isBelow(version, framesSince) ? "multiplexed" : "raw";
+  const kind = framed && !isBelow(version, framesSince) ? "multiplexed" : "raw";
   return {
     status: 200,
     headers: {
       "Content-Type": `application/vnd.docker.${kind}-stream`,
-      [framedHeader]: String(format.framed),
+      [framedHeader]: String(framed),
       ...(read.filter && { [logFiltersHeader]: "true" }),
     },
-    body: { kind: "stream", stream: encoded(parts, format, read.stderr, shared.modules.clock) },
+    body: { kind: "stream", stream: encoded(parts, format, shared.modules.clock) },
   };
 }
 
-async function* encoded(parts: AsyncIterable<LogPart>, format: LogFormat, hasStderr: boolean, clock: Clock) {
-  const encode = (line: SwarmLine): Uint8Array | [] => {
-    if (line.content.$case === "line") return encodeLogLine(line.content.line, line, format);
-    // The client would end at an error of the daemon's own stream. So the text is sent as an error line of the task.
-    const warning = { timestamp: logTimestamp(clock.now()), data: Buffer.from(line.content.text), details: "" };
-    return hasStderr ? encodeLogLine({ ...warning, isStderr: true }, line, format) : [];
-  };
+async function* encoded(parts: AsyncIterable<LogPart>, format: LogFormat, clock: Clock) {
+  const encode = (line: SwarmLine) =>
+    encodeLogLine(line.timestamp ? line : { ...line, timestamp: logTimestamp(clock.now()) }, format);
   for await (const part of parts) {
-    if (part.kind === "lines") yield Buffer.concat(part.lines.flatMap(encode));
-    else yield encodeErrorFrame(`rpc error: code = Unknown desc = ${part.text}`, format);
+    if (part.kind === "lines") yield Buffer.concat(part.lines.map(encode));
+    else yield encodeErrorFrame("Unknown", part.text, format.framed);
   }
 }

@@ -87,7 +87,7 @@ async function readLogs(call: LeaderCall): Promise<ApiResponse> {
     cursor,
     filter,
     createdMs,
-    gaps: period.sinceMs && cursor === "" ? removalGaps(call, [...nodes, ...removed], period, createdMs) : [],
+    gaps: period.sinceMs && cursor === "" ? removalGaps(view, [...nodes, ...removed], period, createdMs) : [],
   });
   // Only its requests may still show that a service has had the site.
   if (log.Entries.length === 0) requireSite();

@@ -24,7 +24,6 @@ interface Frame {
   readonly payload: Uint8Array;
 }
 
-/** The lines of a stream with frames. */
 export function framedLines(chunks: Chunks, hasDetails = false): AsyncGenerator<LogLine, void, undefined> {
   return joined(frames(chunks), hasDetails);
 }

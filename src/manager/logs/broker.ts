@@ -11,10 +11,7 @@ import { DeletedTasks } from "./deleted-tasks.ts";
 import { nextBatch, Subscription } from "./subscription.ts";
 import { texts } from "./texts.ts";
 
-/**
- * The maximum number of requests for logs at a time.
- * @limit Logs and dashboards: concurrent `service logs` requests
- */
+/** @limit Logs and dashboards: concurrent `service logs` requests */
 export const subscriptionsMax = 100;
 /** Time between two checks of which nodes have the tasks that are followed. */
 const retargetIntervalMs = 100;
@@ -33,9 +30,7 @@ export class LogBroker extends LeaderLoop<WriterModules & Environment> {
   readonly #count = this.modules.metrics.gauge("skep_log_subscriptions", "Requests for logs that this leader serves.");
   #isStopped = false;
 
-  /**
-   * Starts a request for logs. Its lines are kept from now on, so read them once and soon. Aborting the signal ends it.
-   */
+  /** Starts a request for logs, which the signal ends. Its lines are kept from now on, so read them once and soon. */
   subscribe(selector: LogSelector, read: LogReadOptions, signal: AbortSignal): AsyncIterable<LogPart> {
     if (this.#isStopped) throw new SwarmError("Unavailable", texts.leaderChanged);
     if (this.#subscriptions.size >= subscriptionsMax) throw new SwarmError("ResourceExhausted", tooManyText);
@@ -62,10 +57,7 @@ export class LogBroker extends LeaderLoop<WriterModules & Environment> {
     this.#listeners.push(listener);
   }
 
-  /**
-   * Takes the lines that a node read for one subscription. Resolves when the node sent everything, or no more is
-   * wanted.
-   */
+  /** Takes a node's lines for one subscription. Resolves when it has sent everything, or no more is wanted. */
   async publish(nodeId: string, batches: AsyncIterable<LogBatch>, signal: AbortSignal): Promise<void> {
     const { clock, log } = this.modules;
     const iterator = batches[Symbol.asyncIterator]();
@@ -83,9 +75,7 @@ export class LogBroker extends LeaderLoop<WriterModules & Environment> {
     }
   }
 
-  /**
-   * Runs while this manager leads. At its end every stream ends, too, and says why. Rejects with the signal's reason.
-   */
+  /** When this manager stops leading, every stream ends and says why. Rejects with the signal's reason. */
   override async run(signal: AbortSignal): Promise<void> {
     try {
       await super.run(signal);

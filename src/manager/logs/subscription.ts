@@ -9,10 +9,7 @@ import type { DeletedTasks } from "./deleted-tasks.ts";
 import { isSelected, type LogSubject, mayLackLines, mayPublish, targetsOf } from "./targets.ts";
 import { incomplete, texts } from "./texts.ts";
 
-/**
- * How long a line waits for nodes that say nothing. A client that follows wants lines soon; the others want them in
- * order.
- */
+/** How long a line waits for silent nodes. A client that follows wants lines soon; the others want them in order. */
 const followWindowMs = 250;
 const historyWindowMs = 1_000;
 /** A node that searches may find nothing for a long time. */
@@ -21,9 +18,7 @@ const searchWindowMs = 60_000;
 const expectMs = 1_000;
 /** A node that is alive begins within this time. */
 const firstResponseMs = 5_000;
-/**
- * Without `follow`, a node sends something every second. The broker gives up on a node that is silent for this long.
- */
+/** Without `follow`, a node sends something every second. One that is silent for this long is given up. */
 const idleTimeoutMs = 5_000;
 /** The maximum number of bytes of lines that wait for their order, for the whole request. */
 const bufferedBytesMax = 2 * 1024 * 1024;
@@ -34,7 +29,7 @@ const slotPattern = new RegExp(`(?:^|,)${slotDetail}=(\\d{1,9})$`);
 
 type SubscriptionOptions = LogSubject & { readonly id: string };
 
-export interface SubscriptionModules {
+interface SubscriptionModules {
   readonly store: Store;
   readonly clock: Clock;
   readonly deletedTasks: DeletedTasks;
@@ -59,6 +54,7 @@ interface NodeStream {
 
 export class Subscription {
   readonly #options: SubscriptionOptions;
+  readonly #follows: boolean;
   readonly #modules: SubscriptionModules;
   readonly #serviceId: string;
   readonly #stream: MergedStream<SwarmLine>;
@@ -73,13 +69,10 @@ export class Subscription {
     const { id } = options.selector;
     this.#serviceId = modules.store.table("task").get(id)?.serviceId ?? id;
     const { follow, filter, retained } = options.read;
+    this.#follows = follow;
     const windowMs = follow ? followWindowMs : filter || retained ? searchWindowMs : historyWindowMs;
-    const bytesOf = ({ content }: SwarmLine) => logLineBytes(content.$case === "line" ? content.line : undefined);
-    this.#stream = new MergedStream({ windowMs, expectMs, bytesMax: bufferedBytesMax, bytesOf }, modules.clock);
-  }
-
-  get follows(): boolean {
-    return this.#options.read.follow;
+    const order = { windowMs, expectMs, bytesMax: bufferedBytesMax, bytesOf: logLineBytes };
+    this.#stream = new MergedStream<SwarmLine>(order, modules.clock);
   }
 
   /** Whether a change may have added or removed a node that this request follows. */
@@ -96,14 +89,14 @@ export class Subscription {
     for (const { node, text } of this.#options.selector.gaps ?? [])
       this.#reportMissing(node ? `node ${node.name}: ${text}` : text, node?.id ?? "unknown");
     for (const [nodeId, taskId] of nodes) this.#requestFrom(nodeId, taskId);
-    if (this.follows) return;
+    if (this.#follows) return;
     for (const taskId of unscheduled) this.#addReason(texts.unscheduled(taskId));
     this.#finishIfDone();
   }
 
   /** Gives up the nodes of a followed request that are down, and asks others if its tasks have moved. */
   retarget(): void {
-    if (!this.follows || this.#closed.signal.aborted) return;
+    if (!this.#follows || this.#closed.signal.aborted) return;
     const { nodes, isGone } = targetsOf(this.#modules.store, this.#options);
     for (const [nodeId, taskId] of nodes) if (!this.#nodes.has(nodeId)) this.#requestFrom(nodeId, taskId);
     for (const nodeId of this.#nodes.keys()) {
@@ -113,10 +106,7 @@ export class Subscription {
     if (isGone) this.#stream.finish();
   }
 
-  /**
-   * What the node should publish for this request; undefined: nothing (more). A node that comes back continues where it
-   * stopped.
-   */
+  /** What the node should still publish, if anything. A node that comes back continues where it stopped. */
   requestTo(nodeId: string): LogSubscription | undefined {
     const node = this.#nodes.get(nodeId);
     if (!node || this.#isDone(node)) return undefined;
@@ -139,7 +129,7 @@ export class Subscription {
     const number = ++node.streams;
     const isCurrent = (): boolean => this.#nodes.get(nodeId) === node && node.streams === number;
     const either = AbortSignal.any([signal, this.#closed.signal]);
-    const next = () => nextBatch(rest, either, this.follows ? undefined : this.#modules.clock);
+    const next = () => nextBatch(rest, either, this.#follows ? undefined : this.#modules.clock);
     try {
       await this.#stream.attach(nodeId, this.#linesOf(nodeId, node, first, next));
       if (isCurrent() && node.state === "open") node.state = "done";
@@ -152,10 +142,7 @@ export class Subscription {
     }
   }
 
-  /**
-   * The lines for the client, to be read once. They end by themselves unless the request follows. When the client stops
-   * reading, the whole request ends.
-   */
+  /** The lines for the client, to be read once. When it stops reading, the whole request ends. */
   async *parts(signal: AbortSignal): AsyncGenerator<LogPart, void, void> {
     try {
       for await (const lines of this.#stream.read(signal)) yield { kind: "lines", lines };
@@ -177,7 +164,7 @@ export class Subscription {
 
   /** A request that follows takes a node back whenever it publishes again. */
   #isDone({ state }: NodeStream): boolean {
-    return state !== "open" && !this.follows;
+    return state !== "open" && !this.#follows;
   }
 
   #isNodeUp(nodeId: string): boolean {
@@ -220,11 +207,9 @@ export class Subscription {
       admitted.has(line.taskId) || (this.#admit(line, nodeId) && admitted.add(line.taskId));
     for (let batch = first; batch; batch = await next()) {
       for (const failure of batch.failures) this.#reportFailure(failure, nodeId, node);
-      yield batch.lines.filter(passes).map((line): SwarmLine => {
-        const { timestamp, taskId } = line;
-        if (node.last === undefined || timestamp > node.last) node.last = timestamp;
-        return { timestamp, nodeId, serviceId: this.#serviceId, taskId, content: { $case: "line", line } };
-      });
+      const lines = batch.lines.filter(passes);
+      for (const { timestamp } of lines) if (node.last === undefined || timestamp > node.last) node.last = timestamp;
+      yield lines.map((line): SwarmLine => ({ ...line, nodeId, serviceId: this.#serviceId }));
     }
   }
 
@@ -252,15 +237,16 @@ export class Subscription {
     this.#reportMissing(subject + message, nodeId, taskId || stream.taskId);
   }
 
-  /** Tells the client that lines are missing: among the lines while following, otherwise at the end. */
+  /** Says that lines are missing. A client ends at an error, so one that follows gets a line on stderr instead. */
   #reportMissing(reason: string, nodeId: string, ownerId = ""): void {
-    if (!this.follows) return this.#addReason(reason);
+    if (!this.#follows) return this.#addReason(reason);
+    if (!this.#options.read.stderr) return;
     const serviceId = this.#serviceId;
     // A service without tasks lends its ID to the warning.
     const taskId = ownerId || serviceId;
     this.#keepKnown(taskId, nodeId, 0);
-    const content = { $case: "warning", text: incomplete([reason]) } as const;
-    void this.#stream.attach(`warning ${++this.#warnings}`, [[{ timestamp: "", nodeId, serviceId, taskId, content }]]);
+    const warning = { timestamp: "", isStderr: true, data: Buffer.from(incomplete([reason])), details: "" };
+    void this.#stream.attach(`warning ${++this.#warnings}`, [[{ ...warning, nodeId, serviceId, taskId }]]);
   }
 
   #addReason(reason: string): void {
@@ -268,7 +254,7 @@ export class Subscription {
   }
 
   #finishIfDone(): void {
-    if (!this.follows && this.#nodes.values().every((node) => this.#isDone(node))) this.#stream.finish();
+    if (!this.#follows && this.#nodes.values().every((node) => this.#isDone(node))) this.#stream.finish();
   }
 }
 

@@ -26,8 +26,7 @@ export function targetsOf(view: View, { selector, read }: LogSubject): Targets {
   const nodes = new Map<string, string>();
   for (const { id, nodeId } of tasks) if (nodeId !== "") nodes.getOrInsert(nodeId, id);
   const isGone = tasks.length === 0 && !view.table("service").get(selector.id);
-  // Nodes retain the logs of deleted tasks, so any node may have lines. Namesakes are earlier services with the same
-  // name.
+  // Nodes retain the logs of deleted tasks, also of earlier services with this name, so any node may have lines.
   if (readsPast({ selector, read }) && !(isGone && read.follow)) {
     const fromMs = Math.max(Number(read.since) * 1000, selector.createdMs ?? 0);
     const ids = [selector.id, ...(selector.namesakeIds ?? [])];
@@ -77,9 +76,8 @@ function readsPast({ selector, read }: LogSubject): boolean {
 }
 
 function matching(view: View, { kind, id }: LogSelector): readonly Task[] {
-  const table = view.table("task");
-  if (kind === "service") return [...table.by("service", id)];
-  const task = table.get(id);
+  if (kind === "service") return [...view.table("task").by("service", id)];
+  const task = view.table("task").get(id);
   return task === undefined ? [] : [task];
 }
 

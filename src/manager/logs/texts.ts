@@ -1,6 +1,5 @@
 // Docker's texts for logs that could not be read (R-905).
 
-/** The maximum number of reasons named; the others are counted. */
 const reasonsMax = 20;
 
 export const texts = {
@@ -11,8 +10,7 @@ export const texts = {
 } as const;
 
 export function incomplete(reasons: readonly string[]): string {
-  const named = reasons.slice(0, reasonsMax);
-  const more = reasons.length > reasonsMax ? [`and ${reasons.length - reasonsMax} more`] : [];
-  const why = [...named, ...more].join(", ");
+  const more = reasons.length > reasonsMax ? `, and ${reasons.length - reasonsMax} more` : "";
+  const why = reasons.slice(0, reasonsMax).join(", ") + more;
   return `warning: incomplete log stream. some logs could not be retrieved for the following reasons: ${why}`;
 }

@@ -43,15 +43,10 @@ export type LogPart =
   /** The last part: which lines are missing, and why. */
   | { readonly kind: "incomplete"; readonly text: string };
 
-export interface SwarmLine {
-  readonly timestamp: string;
+/** A warning about lines that are missing from here on is a line too. It has no timestamp, so it waits for no other. */
+export interface SwarmLine extends LogLine {
   readonly nodeId: string;
   readonly serviceId: string;
-  readonly taskId: string;
-  /** A line or, while following, a text about lines that are missing from here on. */
-  readonly content:
-    | { readonly $case: "line"; readonly line: LogLine }
-    | { readonly $case: "warning"; readonly text: string };
 }
 
 /** The answers of a leader that filters logs have this header. The CLI of 0.10 requires it. @compat 0.10 */

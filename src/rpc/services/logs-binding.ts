@@ -12,9 +12,7 @@ import { type ManagerCalls, requireLeader } from "./manager-calls.ts";
 
 /** The maximum number of batches that a node may send without a response: one is read while the other is sent. */
 export const batchesInFlightMax = 2;
-/**
- * A link with high latency needs more batches in flight. A *wide* stream gets the extra acknowledgements in advance.
- */
+/** A link with high latency needs more batches in flight. A *wide* stream gets the extra responses in advance. */
 export const wideBatchesMax = 32;
 /** Log streams from nodes with a 1 MiB window; further streams get 64 KiB. */
 export const wideStreamsMax = 32;
@@ -30,11 +28,8 @@ export function logsBinding(manager: ManagerCalls, log: Log): Binding {
     await serveStream(call, (stream) => answer(stream, manager, isWide), log);
     wideStreams -= Number(isWide);
   };
-  return defineBinding(
-    LogsService,
-    { publish: members },
-    { publish: (call: ServerDuplexStream<LogBatch, LogPublished>) => void publish(call) },
-  );
+  const handlers = { publish: (call: ServerDuplexStream<LogBatch, LogPublished>) => void publish(call) };
+  return defineBinding(LogsService, { publish: members }, handlers);
 }
 
 async function* answer(
@@ -48,21 +43,16 @@ async function* answer(
   const answers = new Queue<LogPublished>("answers to a node that publishes logs", answersMax);
   // Each empty response lets the node send one more batch.
   for (let allowed = batchesInFlightMax; isWide && allowed < wideBatchesMax; allowed++) answers.push({});
-  const batches = withAcknowledgement(stream.incoming, () => answers.push({}));
-  leader.logs.publish(node.nodeId, batches, stream.signal).then(
+  // When the reader asks for the next batch, it has finished the one before.
+  async function* acknowledging() {
+    for await (const batch of stream.incoming) {
+      yield batch;
+      answers.push({});
+    }
+  }
+  leader.logs.publish(node.nodeId, acknowledging(), stream.signal).then(
     () => answers.end(),
     (error: unknown) => answers.end(asError(error)),
   );
   yield* answers;
-}
-
-/** When the reader asks for the next batch, it has finished the one before. */
-async function* withAcknowledgement(
-  batches: AsyncIterable<LogBatch>,
-  onDone: () => void,
-): AsyncGenerator<LogBatch, void, void> {
-  for await (const batch of batches) {
-    yield batch;
-    onDone();
-  }
 }

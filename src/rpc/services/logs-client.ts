@@ -11,10 +11,7 @@ import { dialError } from "../connection/dial-error.ts";
 import { write } from "../connection/stream.ts";
 import { batchesInFlightMax } from "./logs-binding.ts";
 
-/**
- * Resolves when the manager has all batches, or ended the stream because it wants no more. Rejects when the connection
- * broke.
- */
+/** Resolves when the manager has all batches, or wants no more. Rejects when the connection broke. */
 export async function publishLogs(
   { addr, credentials }: ManagerTarget,
   batches: AsyncIterable<LogBatch>,
@@ -23,47 +20,34 @@ export async function publishLogs(
   signal.throwIfAborted();
   const client = clientTo(LogsClient, addr, { as: credentials });
   const stream: ClientDuplexStream<LogBatch, LogPublished> = client.publish(new Metadata());
-  const abortController = childController(signal);
-  stream.on("error", (error: ServiceError) => abortController.abort(dialError(error, addr)));
-  stream.once("end", () => abortController.abort(closedByManager));
+  const ended = childController(signal);
+  const acknowledged = new Wake();
+  let inFlight = 0;
+  stream.on("error", (error: ServiceError) => ended.abort(dialError(error, addr)));
+  stream.once("end", () => ended.abort(closedByManager));
+  stream.on("data", () => {
+    inFlight -= 1;
+    acknowledged.notify();
+  });
+  const sendAll = async (): Promise<void> => {
+    for await (const batch of batches) {
+      await write(stream, batch, ended.signal);
+      inFlight += 1;
+      while (inFlight >= batchesInFlightMax) await acknowledged.wait(ended.signal);
+    }
+    stream.end();
+  };
   try {
-    await sendAll(stream, batches, abortController.signal);
+    // `batches` may be waiting for a line that never comes, so the end does not wait for it.
+    await orAborted(sendAll(), ended.signal);
+    await untilAborted(ended.signal);
   } catch (error) {
     if (error !== closedByManager) throw error;
   } finally {
-    abortController.abort();
+    ended.abort();
     stream.cancel();
     client.close();
   }
 }
 
-/** The manager ended the stream. */
 const closedByManager = new SwarmError("Aborted", "the manager closed the log stream");
-
-async function sendAll(
-  stream: ClientDuplexStream<LogBatch, LogPublished>,
-  batches: AsyncIterable<LogBatch>,
-  signal: AbortSignal,
-): Promise<never> {
-  const acknowledged = new Wake();
-  let inFlight = 0;
-  stream.on("data", () => {
-    inFlight -= 1;
-    acknowledged.notify();
-  });
-  const iterator = batches[Symbol.asyncIterator]();
-  try {
-    for (;;) {
-      const step = await orAborted(iterator.next(), signal);
-      if (step.done) break;
-      await write(stream, step.value, signal);
-      inFlight += 1;
-      while (inFlight >= batchesInFlightMax) await acknowledged.wait(signal);
-    }
-    stream.end();
-    return await untilAborted(signal);
-  } finally {
-    // The iterator may be waiting for a line that never comes, so its end is not awaited.
-    void iterator.return?.().then(undefined, () => undefined);
-  }
-}

@@ -5,10 +5,8 @@ import { atMost, type Clock, sleep } from "../../base/index.ts";
 import type { LogBatch, LogFailure, LogLine, LogSubscription } from "../../gen/skep/v1/logs.ts";
 import { inLogBatches, logLineBytes } from "../../model/index.ts";
 
-/**
- * The speed at which an agent reads for one subscription. It is Docker's own bound.
- * @limit Logs and dashboards: logs per second, node and request
- */
+// Docker has the same bound.
+/** @limit Logs and dashboards: logs per second, node and request */
 const bytesPerSecondMax = 10 * 1024 * 1024;
 /** Waits that are shorter than this are added up before the reader pauses. */
 const pauseMinMs = 50;

@@ -1,6 +1,6 @@
 // One log subscription: finds its containers, reads them, and puts their lines in the order of time.
 
-import { asBuffer, MergedStream, messageOf, type Random, SwarmError, secondsAfter } from "../../base/index.ts";
+import { MergedStream, messageOf, type Random, SwarmError, secondsAfter } from "../../base/index.ts";
 import type { ContainerSummary, LogOptions } from "../../engine/index.ts";
 import type { LogBatch, LogReadOptions, LogSubscription } from "../../gen/skep/v1/logs.ts";
 import { logLineBytes, logOwnerTest, logTimestamp, searchLogs, withoutFilter } from "../../model/index.ts";
@@ -14,9 +14,7 @@ import { RetainedLines } from "./retained/lines.ts";
 import type { RetainedLogs } from "./retained/retained.ts";
 import { linesAndRotation } from "./retained/rotation.ts";
 
-/**
- * How long a line waits for older ones of other containers. That is short, because they share a clock and an engine.
- */
+/** How long a line waits for older ones of other containers. It is short, as they share a clock and an engine. */
 const windowMs = 50;
 /** Retained lines are older than those of the containers, and their files may be slow to open. */
 const retainedWindowMs = 5_000;
@@ -33,13 +31,13 @@ export interface LogReaderModules extends EngineModules {
   readonly labels: Readonly<Record<string, string>>;
   /** The number of containers being read, for all subscriptions. */
   readonly readers: { count: number };
-  /**
-   * A task may *adopt* an earlier task's container. All of them share its log, and it keeps the labels of the first.
-   */
+  /** A task may *adopt* an earlier task's container. They share its log, and it keeps the labels of the first. */
   readonly adoptionOf?: (taskId: string) => Adoption | undefined;
 }
 
 interface Container {
+  readonly id: string;
+  readonly taskId: string;
   /** Whether the container is being read, or turned out to be unreadable. */
   isRead: boolean;
   /** The time of the container's last line. */
@@ -70,10 +68,7 @@ export class LogReader {
     this.#stream = new MergedStream({ ...order, bytesMax: bufferedBytesMax, bytesOf }, modules.clock);
   }
 
-  /**
-   * All lines, in messages of bounded size and speed, to be read once. They end with the last line, unless the
-   * subscription follows.
-   */
+  /** All lines, to be read once. They end with the last line, unless the subscription follows. */
   async *batches(signal: AbortSignal): AsyncGenerator<LogBatch, void, void> {
     void this.#find(signal)
       .catch((error: unknown) => signal.aborted || this.#emitError(error))
@@ -117,7 +112,8 @@ export class LogReader {
     const isFirst = !this.#hasScanned;
     this.#hasScanned = true;
     // A container that still exists is read from the engine, so each line comes once.
-    if (isFirst && this.#retained) void this.#attachRetained(this.#retained, new Set(containers.map(({ id }) => id)));
+    const present = new Set(containers.map(({ id }) => id));
+    if (isFirst && this.#retained) void this.#stream.attach("retained", this.#attachRetained(this.#retained, present));
     const isOwner = logOwnerTest(this.#subscription);
     for (const { id, name, labels, state } of containers) {
       const taskId = this.#subscription.taskId || taskIdOf({ name, labels });
@@ -128,25 +124,21 @@ export class LogReader {
       if (state === "created" || known?.isRead || (known && state !== "running")) continue;
       if (this.#modules.readers.count >= containersMax)
         return this.#emitError(`the node is already reading the logs of ${containersMax} containers`);
-      const container = this.#containers.getOrInsert(id, { isRead: true });
-      container.isRead = true;
-      void this.#read(id, taskId, container, isFirst, signal);
+      const container = { ...known, id, taskId, isRead: true };
+      this.#containers.set(id, container);
+      void this.#read(container, isFirst, signal);
     }
   }
 
-  /** Never rejects. An open source holds back the containers' lines until the files are listed. */
-  async #attachRetained(retained: RetainedLines, present: ReadonlySet<string>): Promise<void> {
-    const stream = this.#stream;
-    async function* listing(): AsyncGenerator<readonly LogItem[], void, void> {
-      const sources = await retained.sources((id) => !present.has(id));
-      sources.forEach((items, at) => void stream.attach(`retained ${at}`, items));
-      yield retained.beginning();
-    }
-    await stream.attach("retained", listing());
+  /** Never throws. It is itself a source, and so holds back the containers' lines until the files are listed. */
+  async *#attachRetained(retained: RetainedLines, present: ReadonlySet<string>) {
+    const sources = await retained.sources((id) => !present.has(id));
+    sources.forEach((items, at) => void this.#stream.attach(`retained ${at}`, items));
+    yield retained.beginning();
   }
 
   /** Never rejects. For a container that came later, all lines are sent: `tail` does not cut them. */
-  async #read(id: string, taskId: string, container: Container, isFirst: boolean, signal: AbortSignal): Promise<void> {
+  async #read(container: Container, isFirst: boolean, signal: AbortSignal): Promise<void> {
     const { follow, tail, since } = withoutFilter(this.#options);
     const from = container.last === undefined ? since : secondsAfter(container.last);
     const options: LogOptions = {
@@ -158,18 +150,13 @@ export class LogReader {
     // The lines that `tail` leaves out must not come after a restart either.
     if (options.tail === 0) container.last ??= logTimestamp(this.#modules.clock.now());
     this.#modules.readers.count += 1;
-    await this.#stream.attach(id, this.#lines(id, taskId, container, options, signal));
+    await this.#stream.attach(container.id, this.#lines(container, options, signal));
     this.#modules.readers.count -= 1;
   }
 
   /** Never throws: the last item it yields is its error. */
-  async *#lines(
-    id: string,
-    taskId: string,
-    container: Container,
-    options: LogOptions,
-    signal: AbortSignal,
-  ): AsyncGenerator<readonly LogItem[], void, void> {
+  async *#lines(container: Container, options: LogOptions, signal: AbortSignal): AsyncGenerator<readonly LogItem[]> {
+    const { id, taskId } = container;
     const { stdout, stderr, healthcheck } = this.#options;
     const { engine, clock } = this.#modules;
     try {
@@ -188,11 +175,8 @@ export class LogReader {
           yield this.#retained?.gaps([read]) ?? [];
           continue;
         }
-        const { stream, timestamp, line: data, details = "" } = read;
-        container.last = timestamp;
-        const isStderr = stream === "stderr";
-        if (isStderr ? !stderr : !stdout) continue;
-        yield [{ timestamp, line: { taskId, timestamp, isStderr, data: asBuffer(data), details } }];
+        container.last = read.timestamp;
+        if (read.isStderr ? stderr : stdout) yield [{ timestamp: read.timestamp, line: { ...read, taskId } }];
       }
       container.isRead = false;
     } catch (error) {
@@ -208,7 +192,6 @@ export class LogReader {
     }
   }
 
-  /** Sends the error as one of the lines. */
   #emitError(error: unknown): void {
     void this.#stream.attach(`failure ${++this.#failures}`, [[failureItem(messageOf(error))]]);
   }

@@ -1,6 +1,5 @@
 // Decides which failed tasks lose their kept lines. Pure.
 
-/** The retention of a failed task's logs. */
 const keptMs = 7 * 24 * 3_600_000;
 /** @limit Logs and dashboards: failed tasks whose logs a node retains */
 const tasksMax = 1_000;

@@ -8,7 +8,6 @@ import { logTimestamp, slotDetail } from "../../model/index.ts";
 import type { LocalTask } from "../tasks/local-task.ts";
 import type { MakeTaskStep } from "./task-step.ts";
 
-/** The most retained log lines of a failed task. */
 const linesMax = 200;
 /** @limit Logs and dashboards: size of the retained log of a failed task */
 const keptBytesMax = 64 * 1024;
@@ -71,9 +70,6 @@ function cut(line: Uint8Array): Buffer {
 /** Returns the last lines that fit the bound. */
 function newest(lines: readonly Output[]): readonly Output[] {
   let bytes = 0;
-  const firstBeyond = lines.findLastIndex(({ data }) => {
-    bytes += data.length + overheadBytes;
-    return bytes > keptBytesMax;
-  });
+  const firstBeyond = lines.findLastIndex(({ data }) => (bytes += data.length + overheadBytes) > keptBytesMax);
   return lines.slice(firstBeyond + 1);
 }

@@ -3,6 +3,7 @@
 import { millis } from "../../base/index.ts";
 import { TaskState } from "../../gen/skep/v1/objects.ts";
 import { isTerminal } from "../../model/index.ts";
+import type { LocalTask } from "../tasks/local-task.ts";
 import { isRunning } from "../tasks/step.ts";
 import type { MakeTaskStep } from "./task-step.ts";
 
@@ -32,13 +33,9 @@ export const retainedLogsStep: MakeTaskStep = (task, { retainedLogs, neighbours,
       isQueued = true;
       const dueMs = clock.monotonic() + (state === TaskState.FAILED ? adoptionMs : 0);
       // A later task may reuse (adopt) the container, and then the log is not complete yet.
-      const mayRunAgain = (): boolean =>
-        clock.monotonic() < dueMs ||
-        neighbours
-          .ofService(serviceId)
-          .some(
-            ({ memo, status }) => memo.adoption?.containerId === container.containerId && !isTerminal(status.state),
-          );
+      const hasAdopted = ({ memo, status }: LocalTask): boolean =>
+        memo.adoption?.containerId === container.containerId && !isTerminal(status.state);
+      const mayRunAgain = () => clock.monotonic() < dueMs || neighbours.ofService(serviceId).some(hasAdopted);
       copier.ended({ ...endedTask(container.containerId), mayRunAgain });
       return undefined;
     },

@@ -29,8 +29,8 @@ async function outputs(errors: readonly string[], lines: readonly string[], more
   });
   return outputsOf(store, explain(store, "web", 0), async function* (taskId) {
     for (const text of lines) {
-      const content = { $case: "line" as const, line: LogLine.fromPartial({ data: Buffer.from(text) }) };
-      yield { kind: "lines", lines: [{ timestamp: "", nodeId: "h1", serviceId: "web", taskId, content }] };
+      const line = LogLine.fromPartial({ taskId, data: Buffer.from(text) });
+      yield { kind: "lines", lines: [{ ...line, nodeId: "h1", serviceId: "web" }] };
     }
   });
 }

@@ -137,6 +137,16 @@ describe("a request that follows", () => {
     expect(reader.content.slice(3)).toEqual(["b 3"]);
   });
 
+  test("sends no warning to a client that asked for no stderr", async () => {
+    const swarm = new LogSwarm();
+    await swarm.service(["a", "b"]);
+    await swarm.down("b");
+    const reader = swarm.subscribe({ follow: true, stderr: false });
+    swarm.publish("a").lines(1);
+    await swarm.m.clock.advance(2_000);
+    expect(reader.content).toEqual(["a 1"]);
+  });
+
   test("ends when the service or task is removed", async () => {
     const swarm = new LogSwarm();
     await swarm.service(["a"]);

@@ -124,9 +124,7 @@ export class Reader {
     try {
       for await (const part of parts) {
         if (part.kind === "incomplete") this.content.push(part.text);
-        else
-          for (const { content } of part.lines)
-            this.content.push(content.$case === "line" ? content.line.data.toString() : content.text);
+        else this.content.push(...part.lines.map(({ data }) => data.toString()));
       }
     } finally {
       this.isOver = true;

@@ -96,11 +96,9 @@ async function lastLines(taskId: string, read: ReadLogs): Promise<LastLines> {
   try {
     for await (const part of read(taskId, options)) {
       if (part.kind === "incomplete") found.missing = part.text;
-      for (const { content } of part.kind === "lines" ? part.lines : []) {
-        if (content.$case !== "line") continue;
-        if (content.line.healthcheckExitCode === undefined)
-          found.log = [...found.log, content.line].slice(-readLinesMax);
-        else found.check = content.line;
+      for (const line of part.kind === "lines" ? part.lines : []) {
+        if (line.healthcheckExitCode === undefined) found.log = [...found.log, line].slice(-readLinesMax);
+        else found.check = line;
       }
     }
   } catch (error) {

@@ -46,10 +46,7 @@ export function roomOn({ totalBytes, freeBytes }: Pick<DiskFacts, "totalBytes" |
 /** A service's logs and its requests count as two owners. */
 const ownerOf = ({ serviceId, source }: Segment): string => `${serviceId} ${source === requestsSource}`;
 
-/**
- * Returns the segments that remain within the bounds, with gaps for the others. Both lists are ordered by number. A
- * *segment* is one file of lines. A *gap* is a segment with a `loss`, which only says why a period's lines are missing.
- */
+/** Returns the files that remain within the bounds, and a gap for each other one. Both lists are ordered by number. */
 export function withinBounds(all: readonly Segment[], space: number, isExpired: (each: Segment) => boolean): Segment[] {
   const lost = new Map<Segment, Loss>(all.flatMap((each) => (!each.loss && isExpired(each) ? [[each, "age"]] : [])));
   const files = all.filter((each) => !each.loss && !lost.has(each));

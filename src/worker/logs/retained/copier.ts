@@ -5,7 +5,7 @@
 // - A deploy removes only containers that stopped long ago. Any other removal waits for the copy, but not for long.
 //   An open stream outlives its container, so only a copy that has no line yet makes it wait longer.
 
-import { asBuffer, type Clock, isKind, settledWithin, sleep, Wake, within } from "../../../base/index.ts";
+import { type Clock, isKind, settledWithin, sleep, Wake, within } from "../../../base/index.ts";
 import type { Container, Engine } from "../../../engine/index.ts";
 import type { LogLine } from "../../../gen/skep/v1/logs.ts";
 import { taskIdOf } from "../../container/names.ts";
@@ -109,12 +109,11 @@ export class LogCopier {
     const copy = () => within(this.#clock, copyTimeoutMs, (limited) => this.#copy(task, limited), signal);
     return this.#copies.getOrInsertComputed(taskId, async () => {
       this.#unopened.add(taskId);
+      // An engine that cannot read this log never will.
+      const isFinal = (error: unknown) => isKind(error, "Unknown") || isKind(error, "DeadlineExceeded");
       const isDone = await this.#markQueued(task)
         .then((isNeeded) => !isNeeded || this.#slots.run(0, copy, signal))
-        // An engine that cannot read this log never will.
-        .catch(
-          (error: unknown) => (isKind(error, "Unknown") || isKind(error, "DeadlineExceeded")) && this.#giveUp(task),
-        );
+        .catch((error: unknown) => isFinal(error) && this.#giveUp(task));
       this.#copies.delete(taskId);
       this.#unopened.delete(taskId);
       if (isDone) this.#pending.delete(taskId);
@@ -168,12 +167,10 @@ export class LogCopier {
           await this.#files.addGap(task, read.fromMs, read.toMs, "rotated");
           continue;
         }
-        const { stream, timestamp, line, details = "" } = read;
-        const stored = { taskId: "", timestamp, isStderr: stream === "stderr", data: asBuffer(line), details };
-        if (count++ === 0) firstMs = Date.parse(timestamp) || task.endedMs;
+        if (count++ === 0) firstMs = Date.parse(read.timestamp) || task.endedMs;
         this.#unopened.delete(task.taskId);
-        block.push(stored);
-        bytes += bytesOfLine(stored);
+        block.push(read);
+        bytes += bytesOfLine(read);
         if (bytes < blockBytes) continue;
         bytes = 0;
         await this.#files.append(task, block.splice(0), task.endedMs);

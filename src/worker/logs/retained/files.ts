@@ -37,19 +37,17 @@ export interface RetainedFilesModules {
 const endlessDisk = { totalBytes: Number.MAX_SAFE_INTEGER, freeBytes: Number.MAX_SAFE_INTEGER };
 
 export class RetainedFiles {
+  /** Undefined until the leader or the directory has told it. The next sweep applies a change. */
+  setting: Setting | undefined;
   readonly #directory: LogDirectory;
   readonly #clock: Clock;
   readonly #modules: RetainedFilesModules;
   readonly #ages: Ages;
   /** The IDs of the services of the last erasure. The copy of a log may outlast its task. */
   #erased: ReadonlySet<string> = new Set();
-  #setting: Setting | undefined;
   /** Since when nothing is missing without a gap. Undefined while retention is off. */
   #beganMs: number | undefined;
-  /**
-   * Ordered by number. A *segment* is one file of lines, or a *gap*: an empty file whose `loss` says why lines are
-   * missing.
-   */
+  /** Ordered by number. Each is a file of lines, or a *gap*: an empty file whose `loss` says why some are missing. */
   #segments: Segment[] = [];
   /** 0 until the directory has been listed. */
   #firstOwnNumber = 0;
@@ -66,7 +64,7 @@ export class RetainedFiles {
   }
 
   get isOn(): boolean {
-    return Boolean(this.#setting?.retentionMs);
+    return Boolean(this.setting?.retentionMs);
   }
 
   get hasSpace(): boolean {
@@ -84,10 +82,6 @@ export class RetainedFiles {
   /** Whether an earlier daemon wrote the segment. */
   isInherited({ number }: Segment): boolean {
     return number < this.#firstOwnNumber;
-  }
-
-  set(setting: Setting): void {
-    this.#setting = setting;
   }
 
   list(): Promise<readonly Segment[]> {
@@ -173,28 +167,23 @@ export class RetainedFiles {
     const last = this.#segments.findLast((each) => each.source === source && each.serviceId === serviceId);
     // An inherited segment may have a torn end.
     if (!last || last.loss || this.isInherited(last) || last.bytes >= segmentBytes) return undefined;
-    return Math.abs(atMs - last.fromMs) < (this.#setting?.retentionMs ?? 0) * spanShare ? last : undefined;
+    return Math.abs(atMs - last.fromMs) < (this.setting?.retentionMs ?? 0) * spanShare ? last : undefined;
   }
 
   async #write(before: Segment, after: Segment, block: Uint8Array): Promise<void> {
     const { disk } = this.#directory;
-    const oldName = nameOf(before);
-    const newName = nameOf(after);
+    const oldPath = this.#pathOf(nameOf(before));
     // If a step fails, the next sweep removes whichever name is not in the list.
-    const file = await disk.open(this.#pathOf(oldName), { create: true });
-    try {
-      await file.write(block, before.bytes);
-    } finally {
-      await file.close();
-    }
-    await disk.rename(this.#pathOf(oldName), this.#pathOf(newName));
+    await using file = await disk.open(oldPath, { create: true });
+    await file.write(block, before.bytes);
+    await disk.rename(oldPath, this.#pathOf(nameOf(after)));
     const at = this.#segments.indexOf(before);
     this.#segments.splice(at < 0 ? this.#segments.length : at, 1, after);
   }
 
   /** `growing` is a segment as it will be after a write. Returns whether the bounds keep it. */
   async #sweep(growing?: Segment): Promise<boolean> {
-    const { retentionMs = 0, fillPercent = 0 } = this.#setting ?? {};
+    const { retentionMs = 0, fillPercent = 0 } = this.setting ?? {};
     if (retentionMs === 0) {
       [this.#segments, this.#beganMs] = [[], undefined];
       await this.#matchDirectory([]);
@@ -207,8 +196,7 @@ export class RetainedFiles {
     if (growing && !stored) planned.push(growing);
     const isExpired = ({ number, toMs }: Segment): boolean => this.#ages.of(`${number}`, toMs) > retentionMs;
     const kept = withinBounds(planned, space, isExpired);
-    // The oldest gaps beyond the limit are forgotten. So the time since which nothing is missing unnoticed moves past
-    // them.
+    // The oldest gaps beyond the limit are forgotten, so the node vouches only for the time after them.
     const forgotten = new Set(kept.filter(({ loss }) => loss).slice(0, -gapsMax));
     for (const { toMs } of forgotten) this.#beganMs = Math.max(this.#beganMs, Math.min(toMs, this.#clock.now()));
     // The growing segment keeps its present size in the list until the write has succeeded.
@@ -254,7 +242,7 @@ export class RetainedFiles {
       const [, beganMs, retentionMs, fillPercent] = /^setting\.(\d{1,15})\.(\d{1,10})\.(\d\d)$/.exec(name) ?? [];
       if (beganMs === undefined) continue;
       this.#beganMs = Number(beganMs);
-      this.#setting ??= { retentionMs: Number(retentionMs), fillPercent: Number(fillPercent) };
+      this.setting ??= { retentionMs: Number(retentionMs), fillPercent: Number(fillPercent) };
     }
     const all = names.flatMap((name) => parseName(name) ?? []).sort((a, b) => a.number - b.number);
     // A file without bytes in its name is left from a first write that did not finish.

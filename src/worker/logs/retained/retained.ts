@@ -39,7 +39,7 @@ export class RetainedLogs {
   }
 
   set({ logRetentionMs = 0, diskLimit }: Pick<SessionState, "logRetentionMs" | "diskLimit">): void {
-    this.files.set({ retentionMs: this.#isRemoved ? 0 : logRetentionMs, fillPercent: fillPercentOf(diskLimit) });
+    this.files.setting = { retentionMs: this.#isRemoved ? 0 : logRetentionMs, fillPercent: fillPercentOf(diskLimit) };
     this.#sweepMs = 0;
     this.#settingChanged.notify();
   }

@@ -3,7 +3,9 @@
 // A log that has lost lines begins later than it did. If its driver leaves a known number of bytes, the log is then full,
 // and begins later than its container. Of any other log, the node stores the time of the first line as an open gap.
 
-import type { Container, Engine, LogLine, LogOptions } from "../../../engine/index.ts";
+import { asBuffer } from "../../../base/index.ts";
+import type { Container, Engine, LogOptions } from "../../../engine/index.ts";
+import type { LogLine } from "../../../gen/skep/v1/logs.ts";
 import type { Span } from "./bounds.ts";
 
 /** `beganMs`: the earliest time that the node has stored of the container's lines. */
@@ -35,7 +37,8 @@ export async function* linesAndRotation(
   if (fullLogBytes === 0 && toMs > (beganMs ?? Infinity)) yield { fromMs: beganMs ?? 0, toMs, loss: "rotated" };
   // Counts down the bytes that are read. At 0 the log counts as full, and is checked once.
   let lackingBytes = (fullLogBytes || Number.POSITIVE_INFINITY) * countedShare;
-  for await (const read of engine.logs(id, options, signal)) {
+  for await (const { stream, timestamp, line, details = "" } of engine.logs(id, options, signal)) {
+    const read = { taskId: "", timestamp, isStderr: stream === "stderr", data: asBuffer(line), details };
     yield read;
     if (!Number.isFinite(lackingBytes)) continue;
     lackingBytes -= storedBytesOf(read);
@@ -61,9 +64,9 @@ export async function beginningOf(
   return firstMs && firstMs < nowMs && firstMs - createdMs > start.ms ? createdMs : firstMs;
 }
 
-function storedBytesOf({ line, details }: LogLine): number {
+function storedBytesOf({ data, details }: LogLine): number {
   const added = overheadBytes.line + (details ? overheadBytes.details + details.replace(/%../g, "%").length : 0);
-  return line.reduce((sum, byte) => sum + (storedBytes[byte] ?? 1), added);
+  return data.reduce((sum, byte) => sum + (storedBytes[byte] ?? 1), added);
 }
 
 async function firstMsOf(engine: Engine, id: string, follow: boolean, signal: AbortSignal) {
