@@ -4,7 +4,7 @@
 import { millis } from "../base/index.ts";
 import type { Coverage } from "../docker/index.ts";
 import { type Control, findNode, findService } from "../manager/control/index.ts";
-import type { PastRange } from "../model/index.ts";
+import { logTimeText, type PastRange } from "../model/index.ts";
 import type { LeaderCall } from "./call.ts";
 import type { Query } from "./decode/query.ts";
 import { readPeriod } from "./events/period.ts";
@@ -46,11 +46,9 @@ export async function pastKey(call: LeaderCall, table: "node" | "service"): Prom
 export function coverageOf(control: Control, sinceMs: number, gaps: readonly string[]): Coverage {
   const nowMs = control.swarmTime();
   const createdMs = millis(control.view.cluster?.meta?.createdAt);
-  const early = `The period begins after the swarm's present time, ${secondText(nowMs)}. Check this host's clock.`;
+  const early = `The period begins after the swarm's present time, ${logTimeText(nowMs)}. Check this host's clock.`;
   return {
     Incomplete: sinceMs > nowMs + skewMaxMs ? [early] : gaps,
-    ...(sinceMs > 0 && sinceMs < createdMs && { SwarmCreatedAt: secondText(createdMs) }),
+    ...(sinceMs > 0 && sinceMs < createdMs && { SwarmCreatedAt: logTimeText(createdMs) }),
   };
 }
-
-export const secondText = (ms: number): string => new Date(ms).toISOString().replace(/\.\d+/, "");

@@ -54,7 +54,7 @@ import { Cron, Enforcer, Orchestrator, Reaper } from "./orchestrator/index.ts";
 import { Rebalancer } from "./rebalancer/index.ts";
 import { SafeguardLoop } from "./safeguards/index.ts";
 import { ServiceMetrics } from "./service-metrics.ts";
-import { AccessLogs, offerSiteMetrics } from "./sites/index.ts";
+import { type AccessLogs, offerSiteMetrics, readAccessLogs } from "./sites/index.ts";
 import { trafficLoops } from "./traffic/index.ts";
 import {
   MonthlyTotals,
@@ -156,7 +156,7 @@ export class LeaderRuntime {
     this.lentLogins = this.dispatcher.lentLogins;
     this.containers = new TaskContainers(modules.store, this.dispatcher.calls);
     this.nodePaths = { list: (node) => listPaths(modules.store, this.dispatcher.calls, node) };
-    this.accessLogs = new AccessLogs(modules.store, this.dispatcher.calls, proxies);
+    this.accessLogs = { read: (query) => readAccessLogs(modules.store, this.dispatcher.calls, proxies, query) };
     this.transfers = new TransferJobs({ ...modules, calls: this.dispatcher.calls });
     this.copier = new Copier({ ...modules, jobs: this.transfers });
     const volumeMeter = new VolumeMeter({

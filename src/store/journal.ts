@@ -67,11 +67,8 @@ export function addToJournal(
   if (dropped) tx.delete("journalEvent", dropped.id);
   // `droppedMs` remembers, by kind, the time of the newest event that was deleted. The journal is incomplete before it.
   const untilMs = Math.min(nowMs, Math.max(dropped?.lastMs ?? 0, droppedMs[event.kind] ?? 0));
-  const changes = {
-    lastNumber: lastNumber + 1,
-    ...(dropped && { droppedMs: { ...droppedMs, [event.kind]: untilMs } }),
-  };
-  changeJournalHead(tx, changes, nowMs);
+  const loss = dropped && { droppedMs: { ...droppedMs, [event.kind]: untilMs } };
+  changeJournalHead(tx, { lastNumber: lastNumber + 1, ...loss }, nowMs);
   tx.put("journalEvent", { ...event, id: String(lastNumber + 1) });
 }
 

@@ -3,6 +3,7 @@
 import { append, millis } from "../../base/index.ts";
 import type { Rights } from "../../gen/skep/v1/access.ts";
 import type { JournalEvent } from "../../gen/skep/v1/journal.ts";
+import type { Release } from "../../gen/skep/v1/releases.ts";
 import {
   type Control,
   isRepeat,
@@ -26,6 +27,7 @@ const changesMax = 2_000;
 const marginMs = 3_600_000;
 /** The trail is read until this many records in a row are too old, because a few may have the time of a wrong clock. */
 const olderRecordsMax = 100;
+const aheadText = "The leader's clock was ahead, so this happened at or before the time shown.";
 
 /** What the caller may see of the period, oldest first. `unreadMs`: changes of users before this time are left out. */
 export function eventsFor(control: Control, rights: Rights, period: PastRange) {
@@ -33,24 +35,19 @@ export function eventsFor(control: Control, rights: Rights, period: PastRange) {
   const nowMs = control.swarmTime();
   const stored = [...view.table("journalEvent").all()].sort((a, b) => Number(b.id) - Number(a.id));
   // The journal has a release only once it has ended, so those that still deploy get an entry here.
-  const running = [...view.table("release").all()].flatMap((row) => {
-    if (row.result !== "deploying") return [];
-    const { firstMs, ...event } = releaseEventOf(row);
-    return journalEventOf({
-      ...event,
-      id: row.id,
-      firstMs: Math.min(control.swarmTime(firstMs), nowMs),
-      lastMs: nowMs,
-    });
-  });
-  const own = [...running, ...stored];
+  const running = [...view.table("release").all()].filter(({ result }) => result === "deploying");
+  const entryOf = (row: Release) => {
+    const event = releaseEventOf(row);
+    const firstMs = Math.min(control.swarmTime(event.firstMs), nowMs);
+    return journalEventOf({ ...event, id: row.id, firstMs, lastMs: nowMs });
+  };
+  const own = [...running.map(entryOf), ...stored];
   const recorded = changesNear(view, period, hasPermission(rights, "admin"));
   const { parts, others } = splitByRelease(recorded, own);
   const detailed = own.map((event) => (event.release ? withRelease(view, rights, event, parts.get(event)) : event));
   const all = [...inThePast(detailed, nowMs), ...inThePast(others, nowMs)].sort((a, b) => a.firstMs - b.firstMs);
-  const events = merged(all).filter(
-    (event) => event.lastMs >= period.sinceMs && event.firstMs <= period.untilMs && maySee(rights, event),
-  );
+  const inPeriod = merged(all).filter(({ firstMs, lastMs }) => lastMs >= period.sinceMs && firstMs <= period.untilMs);
+  const events = inPeriod.filter((event) => maySee(rights, event));
   return { events, unreadMs: recorded[changesMax - 1]?.firstMs ?? 0 };
 }
 
@@ -114,16 +111,12 @@ function withRelease(view: View, rights: Rights, event: JournalEvent, parts: rea
  */
 function inThePast(events: readonly JournalEvent[], nowMs: number): readonly JournalEvent[] {
   let nextMs = nowMs;
-  return events
-    .map((event) => {
-      if (event.lastMs <= nowMs + skewMaxMs) {
-        nextMs = event.firstMs;
-        return event;
-      }
-      const message = `${event.message} The leader's clock was ahead, so this happened at or before the time shown.`;
-      return { ...event, firstMs: nextMs, lastMs: nextMs, message };
-    })
-    .reverse();
+  const moved = events.map((event) => {
+    const isAhead = event.lastMs > nowMs + skewMaxMs;
+    if (!isAhead) nextMs = event.firstMs;
+    return isAhead ? { ...event, firstMs: nextMs, lastMs: nextMs, message: `${event.message} ${aheadText}` } : event;
+  });
+  return moved.reverse();
 }
 
 /** Counts each event that repeats the latest entry of its object. A release is an entry of its services too. */

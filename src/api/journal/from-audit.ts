@@ -3,27 +3,22 @@
 
 import type { AuditRecord } from "../../gen/skep/v1/audit.ts";
 import type { JournalEvent } from "../../gen/skep/v1/journal.ts";
-import { type Happening, journalEventOf, specOf, type View } from "../../manager/control/index.ts";
+import { journalEventOf, specOf, type View } from "../../manager/control/index.ts";
 import { stackOf } from "../../model/index.ts";
 
-/** By object and action: the journal's action, and the words after the object's name. */
-const changes: Readonly<Record<string, readonly [action: string, words: string]>> = {
-  "service create": ["created", "was created"],
-  "service update": ["updated", "was updated"],
-  "service restart": ["restarted", "was restarted"],
-  "service remove": ["removed", "was removed"],
-  "service rollback": ["requested", "was rolled back"],
-  "stack stop": ["stopped", "was stopped"],
-  "stack start": ["started", "was started"],
-  "stack restart": ["restarted", "was restarted"],
-  "stack remove": ["removed", "was removed"],
-  "node remove": ["removed", "was removed"],
+/** The journal's word for each action of the audit trail that it lists. */
+const actions: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  service: { create: "created", update: "updated", restart: "restarted", remove: "removed", rollback: "requested" },
+  stack: { stop: "stopped", start: "started", restart: "restarted", remove: "removed" },
+  node: { remove: "removed" },
 };
-
-const availabilities: Readonly<Record<string, readonly [action: string, words: string]>> = {
-  drain: ["drained", "was drained"],
-  pause: ["paused", "was paused"],
-  active: ["activated", "was made active"],
+const availabilities: Readonly<Record<string, string>> = { drain: "drained", pause: "paused", active: "activated" };
+/** A message says "was" and the action, or these words instead of the action. */
+const words: Readonly<Record<string, string>> = {
+  requested: "rolled back",
+  activated: "made active",
+  promoted: "made a manager",
+  demoted: "made a worker",
 };
 
 export interface UserChange extends JournalEvent {
@@ -34,12 +29,12 @@ export interface UserChange extends JournalEvent {
 /** `showsUser`: the caller may read the trail. */
 export function changeOf(view: View, record: AuditRecord, showsUser: boolean): UserChange | undefined {
   const { object, objectId, name, user } = record;
-  const found = record.result === "ok" && (changes[`${object} ${record.action}`] ?? nodeChange(record));
-  if (!found) return undefined;
-  const [action, words] = found;
+  const action = record.result === "ok" && (actions[object]?.[record.action] ?? nodeAction(record));
+  if (!action) return undefined;
   const parts = object === "service" ? record.changes : [];
   const by = showsUser && user !== "local" ? ` by ${user}` : "";
-  const kind: Happening["kind"] = object === "node" ? "node" : record.action === "rollback" ? "rollback" : "deploy";
+  const what = `${name} was ${words[action] ?? action}${by}${parts.length > 0 ? `: ${parts.join(", ")}` : ""}`;
+  const kind = object === "node" ? "node" : record.action === "rollback" ? "rollback" : "deploy";
   const event = journalEventOf({
     id: `audit-${record.number}`,
     kind,
@@ -51,17 +46,16 @@ export function changeOf(view: View, record: AuditRecord, showsUser: boolean): U
     objectName: name,
     stack: object === "stack" ? name : object === "service" ? (record.stack ?? presentStack(view, record)) : "",
     node: object === "node" ? name : "",
-    message: `${object.charAt(0).toUpperCase()}${object.slice(1)} ${name} ${words}${by}${parts.length > 0 ? `: ${parts.join(", ")}` : ""}.`,
+    message: `${object.charAt(0).toUpperCase()}${object.slice(1)} ${what}.`,
   });
   return { ...event, parts };
 }
 
-function nodeChange({ object, changes }: AuditRecord): readonly [string, string] | undefined {
+function nodeAction({ object, changes }: AuditRecord): string | undefined {
   if (object !== "node") return undefined;
   const to = (field: string) => changes.find((each) => each.startsWith(`${field} `))?.split(" → ")[1];
   const role = to("Role");
-  const becomes = role && ([role === "manager" ? "promoted" : "demoted", `was made a ${role}`] as const);
-  return availabilities[to("Availability") ?? ""] ?? (becomes || undefined);
+  return availabilities[to("Availability") ?? ""] ?? (role && (role === "manager" ? "promoted" : "demoted"));
 }
 
 /** For a record below format 11. Empty for a service that is gone: a name alone does not prove its stack. */

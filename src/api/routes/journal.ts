@@ -10,13 +10,13 @@ import {
   journalHeadOf,
   type View,
 } from "../../manager/control/index.ts";
-import { nodeName } from "../../model/index.ts";
+import { logTimeText, nodeName } from "../../model/index.ts";
 import type { LeaderCall } from "../call.ts";
 import { printable } from "../decode/body.ts";
 import { Filters } from "../filters.ts";
 import { type ApiResponse, jsonText } from "../http.ts";
 import { eventsFor } from "../journal/events.ts";
-import { coverageOf, foundingMs, periodOf, secondText } from "../past-usage.ts";
+import { coverageOf, foundingMs, periodOf } from "../past-usage.ts";
 import { atLeader, type Route } from "../route.ts";
 import { invalid } from "../texts.ts";
 import { readCount } from "./audit.ts";
@@ -82,23 +82,20 @@ function gapsOf(view: View, filters: Filters, sinceMs: number, unreadMs: number)
   const head = journalHeadOf(view);
   if (head === undefined) return [];
   const hasBegunLate = head.beganMs > millis(view.cluster?.meta?.createdAt) + foundingMs;
-  const restores = [...view.table("journalEvent").by("object", view.cluster?.id ?? "")].filter(
-    ({ kind, action }) => kind === "restore" && action === "succeeded",
+  const ofSwarm = [...view.table("journalEvent").by("object", view.cluster?.id ?? "")];
+  const restores = ofSwarm.flatMap((each) =>
+    each.kind === "restore" && each.action === "succeeded" ? each.lastMs : [],
   );
   const dropped = Object.entries(head.droppedMs).filter(([kind]) => filters.some("kind", (each) => each === kind));
-  // Each gap reaches up to a time.
-  const gaps: readonly (readonly [untilMs: number, text: string])[] = [
-    [hasBegunLate ? head.beganMs : 0, "The journal began at %s, and has only a part of the earlier entries."],
-    [changesKeptSinceMs(view), "The audit trail has dropped the users' changes before %s."],
-    [unreadMs, "The changes of users before %s are left out: end the period there to see them."],
-    ...restores.map(
-      ({ lastMs }) => [lastMs, "The swarm was restored at %s, and lacks the entries since its backup."] as const,
-    ),
-    ...dropped.map(([kind, ms]) => [ms, `Some entries of the kind ${kind} up to %s were dropped for space.`] as const),
-  ];
-  return gaps.flatMap(([untilMs, text]) =>
-    untilMs >= Math.max(1, sinceMs) ? text.replace("%s", secondText(untilMs)) : [],
-  );
+  const upTo = (untilMs: number, text: string) =>
+    untilMs >= Math.max(1, sinceMs) ? [text.replace("%s", logTimeText(untilMs))] : [];
+  return [
+    upTo(hasBegunLate ? head.beganMs : 0, "The journal began at %s, and has only a part of the earlier entries."),
+    upTo(changesKeptSinceMs(view), "The audit trail has dropped the users' changes before %s."),
+    upTo(unreadMs, "The changes of users before %s are left out: end the period there to see them."),
+    ...restores.map((ms) => upTo(ms, "The swarm was restored at %s, and lacks the entries since its backup.")),
+    ...dropped.map(([kind, ms]) => upTo(ms, `Some entries of the kind ${kind} up to %s were dropped for space.`)),
+  ].flat();
 }
 
 const timeText = (ms: number): string => new Date(ms).toISOString();

@@ -3,11 +3,11 @@
 import { millis } from "../../base/index.ts";
 import type { MonthlyUsage, PastObjects } from "../../docker/index.ts";
 import { findNode, findService, findTask, type View } from "../../manager/control/index.ts";
-import { nodeName } from "../../model/index.ts";
+import { logTimeText, nodeName } from "../../model/index.ts";
 import type { LeaderCall } from "../call.ts";
 import { Filters } from "../filters.ts";
 import { type ApiResponse, jsonText } from "../http.ts";
-import { coverageOf, foundingMs, pastKey, pastRangeOf, periodOf, secondText } from "../past-usage.ts";
+import { coverageOf, foundingMs, pastKey, pastRangeOf, periodOf } from "../past-usage.ts";
 import { atLeader, type Route } from "../route.ts";
 import { invalid } from "../texts.ts";
 import { leaderPart } from "../to-leader.ts";
@@ -72,7 +72,7 @@ async function list(call: LeaderCall): Promise<PastObjects> {
   const gaps = await past.gaps({ sinceMs: Math.max(sinceMs, foundedMs), untilMs }, type, keys);
   const texts = gaps.map((gap) => {
     const what = gap.isPartial ? `lost the usage of some ${type}s` : "no usage";
-    return `The history has ${what} from ${secondText(gap.sinceMs)} to ${secondText(gap.untilMs)}.`;
+    return `The history has ${what} from ${logTimeText(gap.sinceMs)} to ${logTimeText(gap.untilMs)}.`;
   });
   if (texts.length > gapsMax) texts.splice(gapsMax, Infinity, `It has further gaps, ${gaps.length} in all.`);
   return { Objects: named ?? all, ...coverageOf(control, sinceMs, texts) };

@@ -128,12 +128,8 @@ export async function printPast<Past extends PastPeriods & PastFigures<never>>(
   });
   const fields = ["Name", "Time", "Period", "Measured", ...Object.keys(shown)];
   const headers = Object.fromEntries(Object.entries(shown).map(([field, [header]]) => [field, header]));
-  const listing = listingOf(
-    "*formatter.periodContext",
-    [...fields, ...Object.keys(rows.flat()[0] ?? {})],
-    fields,
-    headers,
-  );
+  const allFields = [...fields, ...Object.keys(rows.flat()[0] ?? {})];
+  const listing = listingOf("*formatter.periodContext", allFields, fields, headers);
   io.stdout.write(renderListing(listing, rows.flat(), { format, quiet: false }));
   reportCoverage(coverage, io);
 }

@@ -2,8 +2,9 @@
 import type { Node, Service, Task, Usage, UsageSample } from "../../docker/index.ts";
 import { type Client, filtersParam, type Query } from "../client.ts";
 import { showBytes } from "../flags/quantities.ts";
-import { type Columns, renderListing } from "../format.ts";
+import { renderListing } from "../format.ts";
 import { compareNatural, shortId } from "../words.ts";
+import { listingOf } from "./coverage.ts";
 import { taskName } from "./tasks.ts";
 
 export interface StatsRow {
@@ -15,28 +16,16 @@ export interface StatsRow {
   readonly memoryLimit: number | undefined;
 }
 
-const headers = {
-  ID: "ID",
-  Name: "NAME",
-  Node: "NODE",
-  Tasks: "TASKS",
-  CPUPerc: "CPU %",
-  MemUsage: "MEM USAGE / LIMIT",
-  MemPerc: "MEM %",
-  NetIO: "NET IN / OUT",
-  NanoCPUs: "NANO CPUS",
-  MemoryBytes: "MEMORY BYTES",
-  RxBytesPerSecond: "RX BYTES/S",
-  TxBytesPerSecond: "TX BYTES/S",
-};
+const fields = ["ID", "Name", "Node", "Tasks", "NanoCPUs", "MemoryBytes"];
+const shown = { CPUPerc: "CPU %", MemUsage: "MEM USAGE / LIMIT", MemPerc: "MEM %", NetIO: "NET IN / OUT" };
+const headers = { ...shown, RxBytesPerSecond: "RX BYTES/S", TxBytesPerSecond: "TX BYTES/S" };
 const unknown = "--";
 
 /** `detail` is the column after the name. */
 export function renderStats(rows: readonly StatsRow[], detail: "Node" | "Tasks", format: string | undefined): string {
-  const table = `{{.Name}}\t{{.${detail}}}\t{{.CPUPerc}}\t{{.MemUsage}}\t{{.MemPerc}}\t{{.NetIO}}`;
+  const listing = listingOf("*formatter.statsContext", fields, ["Name", detail, ...Object.keys(shown)], headers);
   const sorted = rows.toSorted((a, b) => compareNatural(a.name, b.name));
-  const listing = { typeName: "*formatter.statsContext", headers, table, quiet: "{{.ID}}", columns };
-  return renderListing(listing, sorted, { format, quiet: false });
+  return renderListing(listing, sorted.map(columnsOf), { format, quiet: false });
 }
 
 export function readUsage(client: Client, query: Query = {}): Promise<Usage> {
@@ -57,10 +46,9 @@ export async function taskRows(
   ]);
   const serviceNames = new Map(services.map(({ ID, Spec }) => [ID, Spec.Name ?? ID]));
   const nodeNames = new Map(nodes.map(({ ID, Description }) => [ID, Description.Hostname]));
+  const isRunning = ({ Status, DesiredState }: Task) => Status.State === "running" && DesiredState === "running";
   return tasks
-    .filter(
-      ({ ID, Status, DesiredState }) => ID in usage.Tasks || (Status.State === "running" && DesiredState === "running"),
-    )
+    .filter((task) => task.ID in usage.Tasks || isRunning(task))
     .map((task) => ({
       id: task.ID,
       name: taskName(task, serviceNames),
@@ -70,21 +58,20 @@ export async function taskRows(
     }));
 }
 
-function columns({ id, name, node = "", usage, memoryLimit }: StatsRow): Columns {
+function columnsOf({ id, name, node = "", usage, memoryLimit }: StatsRow) {
   return {
-    ID: () => shortId(id),
-    Name: () => name,
-    Node: () => node,
-    Tasks: () => (usage ? (usage.Tasks ?? 1) : 0),
-    CPUPerc: () => (usage ? percent(usage.NanoCPUs / 1e9) : unknown),
-    MemUsage: () =>
-      `${usage ? showBytes(usage.MemoryBytes) : unknown} / ${memoryLimit ? showBytes(memoryLimit) : unknown}`,
-    MemPerc: () => (usage && memoryLimit ? percent(usage.MemoryBytes / memoryLimit) : unknown),
-    NetIO: () => (usage ? `${showBytes(usage.RxBytesPerSecond)}/s / ${showBytes(usage.TxBytesPerSecond)}/s` : unknown),
-    NanoCPUs: () => usage?.NanoCPUs ?? null,
-    MemoryBytes: () => usage?.MemoryBytes ?? null,
-    RxBytesPerSecond: () => usage?.RxBytesPerSecond ?? null,
-    TxBytesPerSecond: () => usage?.TxBytesPerSecond ?? null,
+    ID: shortId(id),
+    Name: name,
+    Node: node,
+    Tasks: usage ? (usage.Tasks ?? 1) : 0,
+    CPUPerc: usage ? percent(usage.NanoCPUs / 1e9) : unknown,
+    MemUsage: `${usage ? showBytes(usage.MemoryBytes) : unknown} / ${memoryLimit ? showBytes(memoryLimit) : unknown}`,
+    MemPerc: usage && memoryLimit ? percent(usage.MemoryBytes / memoryLimit) : unknown,
+    NetIO: usage ? `${showBytes(usage.RxBytesPerSecond)}/s / ${showBytes(usage.TxBytesPerSecond)}/s` : unknown,
+    NanoCPUs: usage?.NanoCPUs,
+    MemoryBytes: usage?.MemoryBytes,
+    RxBytesPerSecond: usage?.RxBytesPerSecond,
+    TxBytesPerSecond: usage?.TxBytesPerSecond,
   };
 }
 

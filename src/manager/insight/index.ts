@@ -24,7 +24,7 @@ export { publicProblems, publicProblemsInTurns, webhookProblems } from "./proble
 export { problemKinds, scan } from "./problems/scan.ts";
 export { watchProblems } from "./problems/watch.ts";
 export { releaseEvaluator } from "./releases.ts";
-export { AccessLogs } from "./sites/access-logs.ts";
+export { type AccessLogs, readAccessLogs } from "./sites/access-logs.ts";
 export { SiteEvaluator } from "./sites/sites.ts";
 export { failuresIn, summarizeTasks } from "./summary.ts";
 export { exposeData, summarizeData } from "./volumes/data.ts";

@@ -6,7 +6,6 @@ import { nodeName } from "../../model/index.ts";
 import type { Happening } from "../../store/index.ts";
 import { type State, subject, writtenMs } from "./subject.ts";
 
-// The recorder compares each node's `stateOf` with the one that it stored last, and calls `describe` if they differ.
 export const nodeSubject = subject({
   table: "node",
   stateOf({ status, description }) {

@@ -21,7 +21,8 @@ export type Write = (tx: Transaction, nowMs: number) => Iterable<Happening>;
 
 export class ProblemLooks {
   #seen: ReadonlySet<string> = new Set();
-  #missed: ReadonlyMap<string, { readonly sinceMs: number; readonly count: number }> = new Map();
+  /** By the mark of an open problem: the times of the latest looks in a row that have missed it. */
+  #missed: ReadonlyMap<string, readonly number[]> = new Map();
   #isFull = false;
   readonly #log: Log;
 
@@ -31,8 +32,7 @@ export class ProblemLooks {
 
   /** The writes after one look. They may be lost or repeated. */
   next(view: View, problems: readonly Problem[], nowMs: number): readonly Write[] {
-    const marks = view.table("journalMark");
-    const open = [...marks.by("isProblem", "yes")];
+    const open = [...view.table("journalMark").by("isProblem", "yes")];
     // A problem that is part of a larger one (`PartOf`) gets no entry of its own.
     const isNews = (problem: Problem): boolean =>
       this.#seen.has(markId(problem)) && !problem.PartOf && isNew(view, problem);
@@ -43,16 +43,10 @@ export class ProblemLooks {
     if (count > 0 && !this.#isFull) this.#log.warn("the journal does not follow all open problems", { count });
     this.#isFull = count > 0;
     this.#seen = new Set(problems.map(markId));
-    this.#missed = new Map(
-      open
-        .filter(({ id }) => !this.#seen.has(id))
-        .map(({ id }) => {
-          const { sinceMs = nowMs, count = -1 } = this.#missed.get(id) ?? {};
-          return [id, { sinceMs, count: count + 1 }];
-        }),
-    );
-    const ended = [...this.#missed].filter(([, { count }]) => count >= missesMax);
-    return [...ended.map(([id, { sinceMs }]) => end(id, sinceMs)), ...begun.map(begin)];
+    const missed = open.filter(({ id }) => !this.#seen.has(id));
+    this.#missed = new Map(missed.map(({ id }) => [id, [...(this.#missed.get(id) ?? []), nowMs]]));
+    const ended = [...this.#missed].filter(([, looks]) => looks.length > missesMax);
+    return [...ended.map(([id, [firstMs = nowMs]]) => end(id, firstMs)), ...begun.map(begin)];
   }
 }
 

@@ -59,8 +59,7 @@ export class JournalRecorder extends LeaderLoop<JournalModules> {
       }
     }
     for (const { id, state } of store.table("journalMark").all()) {
-      // A mark is the last recorded state of a row, with an ID like `node/<id>`. This loop finds the rows that were
-      // deleted.
+      // Finds the deleted rows. A mark has the last recorded state of a row, and an ID like `node/<id>`.
       const [, name = "", rowId = ""] = /^(\w+)\/(.*)$/s.exec(id) ?? [];
       const subject = subjects[name];
       if (subject && !store.table(subject.table).get(rowId)) this.#observe(name, subject, rowId, undefined, state);
@@ -79,8 +78,8 @@ export class JournalRecorder extends LeaderLoop<JournalModules> {
     const [{ status }] = await Promise.allSettled([work]);
     const { store, clock } = this.modules;
     const firstMs = clock.now();
-    const [action, severity] =
-      status === "fulfilled" ? (["succeeded", "ok"] as const) : (["failed", "failure"] as const);
+    const action = status === "fulfilled" ? "succeeded" : "failed";
+    const severity = status === "fulfilled" ? "ok" : "failure";
     const node = nodeNameById(store, nodeId);
     for (const id of ids) {
       const [about, what] = aboutBackup(store, id);

@@ -7,11 +7,7 @@ import { aboutBackup, aboutService, aboutStack, aboutVolume } from "./objects.ts
 import { type Subject, subject, writtenMs } from "./subject.ts";
 import { taskSubjects } from "./tasks.ts";
 
-/**
- * A subject's `stateOf` reduces a row to a short list, or to undefined if there is nothing to record. The last recorded
- * list is stored as a mark, whose ID has the subject's key. When the list changes, `describe` gets the row and the
- * previous list, and yields the events.
- */
+/** subject.ts explains `stateOf` and `describe`. The keys are stored, as the start of each mark's ID. */
 export const subjects: Readonly<Record<string, Subject>> = {
   ...taskSubjects,
   node: nodeSubject,

@@ -7,7 +7,6 @@ import { type Happening, nodeNameById, revisionId, type View } from "../../store
 import { aboutService } from "./objects.ts";
 import { type State, subject } from "./subject.ts";
 
-// The recorder stores each task's `stateOf`. When that changes, `describe` gets the previous value, and returns events.
 export const taskSubjects = {
   crash: subject({
     table: "task",

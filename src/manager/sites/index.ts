@@ -6,7 +6,7 @@ import { internalPortsOf } from "../../model/index.ts";
 import type { LoopModules } from "../../store/index.ts";
 import { SiteEvaluator } from "../insight/index.ts";
 
-export { AccessLogs } from "../insight/index.ts";
+export { type AccessLogs, readAccessLogs } from "../insight/index.ts";
 
 type SiteMetricsModules = Pick<LoopModules, "store" | "metrics" | "clock"> & { readonly proxies: ProxyFacts };
 

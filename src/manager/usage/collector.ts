@@ -1,6 +1,6 @@
 // Holds the newest usage report of each node, and adds the totals to the history at each tick.
 
-import { type Clock, type Log, sleep, Wake } from "../../base/index.ts";
+import { type Environment, sleep, Wake } from "../../base/index.ts";
 import type { DiskUsage, HostShares, Usage, UsageHistory, UsageSample } from "../../docker/index.ts";
 import type { DiskSpace, TaskUsage, UsageReport } from "../../gen/skep/v1/dispatcher.ts";
 import { NodeState, TaskState } from "../../gen/skep/v1/objects.ts";
@@ -12,23 +12,15 @@ import { noUsage, Totals } from "./totals.ts";
 
 /** A report expires after this many of the node's reporting intervals. */
 const periodsValid = 3;
-/**
- * The maximum number of nodes with a history. The same limit applies to services. Each history takes 16 kB.
- * @limit Logs and dashboards: nodes, or services, with a usage history
- */
+/** @limit Logs and dashboards: nodes, or services, with a usage history */
 const sumHistoriesMax = 1_000;
-/**
- * The maximum number of tasks with a history. Each history has one point a minute, and takes 2.6 kB.
- * @limit Logs and dashboards: tasks with a usage history
- */
+/** @limit Logs and dashboards: tasks with a usage history */
 const taskHistoriesMax = 10_000;
 
 const tables = ["node", "service", "task"] as const;
 
-export interface UsageCollectorModules {
+interface UsageCollectorModules extends Pick<Environment, "clock" | "log"> {
   readonly store: Store;
-  readonly clock: Clock;
-  readonly log: Log;
   readonly disksOf?: (nodeId: string) => readonly DiskSpace[];
 }
 
@@ -37,20 +29,17 @@ interface Filter {
   readonly nodeId?: string | undefined;
 }
 
-/** Times are monotonic. */
-interface Report {
-  readonly host: UsageReport["host"];
-  readonly tasks: readonly TaskUsage[];
-  /** The samples cover the time from `sinceMs` to `atMs`. */
+/** The samples cover the monotonic time from `sinceMs` to `atMs`. */
+interface Report extends UsageReport {
   readonly sinceMs: number;
   readonly atMs: number;
-  readonly validUntilMs: number;
 }
 
 export class UsageCollector {
   readonly #modules: UsageCollectorModules;
   readonly #wakeup = new Wake();
   readonly #reports = new Map<string, Report>();
+  /** A node or a service takes 16 kB. A task has one point a minute, and takes 2.6 kB. */
   readonly #histories = {
     node: new Histories(sumHistoriesMax, 1, (count) => this.#warnOfLimit("node", count)),
     service: new Histories(sumHistoriesMax, 1, (count) => this.#warnOfLimit("service", count)),
@@ -68,14 +57,12 @@ export class UsageCollector {
   /** Replaces the node's report. */
   report(nodeId: string, { tasks, periodMs, host }: UsageReport): void {
     const atMs = this.#modules.clock.monotonic();
-    const validUntilMs = atMs + periodsValid * periodMs;
     // A slow engine makes a round longer than its period.
     const sinceMs = Math.min(atMs - periodMs, this.#reports.get(nodeId)?.atMs ?? atMs);
-    this.#reports.set(nodeId, { tasks: tasks.slice(0, usageTasksMax), host, sinceMs, atMs, validUntilMs });
+    this.#reports.set(nodeId, { tasks: tasks.slice(0, usageTasksMax), host, periodMs, sinceMs, atMs });
     this.#wakeup.notify();
   }
 
-  /** Counts only the tasks that match the filter. */
   current(filter: Filter): Usage {
     const totals = new Totals();
     // Runs the generator to its end, which fills `totals`.
@@ -186,7 +173,7 @@ export class UsageCollector {
     const { store, clock } = this.#modules;
     const report = this.#reports.get(nodeId);
     const isReady = store.table("node").get(nodeId)?.status?.state === NodeState.READY;
-    if (report && isReady && clock.monotonic() < report.validUntilMs) return report.tasks;
+    if (report && isReady && clock.monotonic() < report.atMs + periodsValid * report.periodMs) return report.tasks;
     this.#reports.delete(nodeId);
     return [];
   }

@@ -50,10 +50,7 @@ export class Histories {
     return { Times, ...Object.fromEntries(columns) };
   }
 
-  /**
-   * Adds the samples of a tick, one in each step. If the maximum is reached, objects without a sample lose their
-   * series.
-   */
+  /** Adds the samples of a tick, one in each step. At the maximum, objects without a sample lose their series. */
   *record(tick: number, samples: ReadonlyMap<string, UsageSample>, exists: (id: string) => boolean): Iterable<void> {
     const isFull = this.#series.size >= this.#seriesMax;
     for (const [id, { lastTick }] of this.#series) {

@@ -27,7 +27,7 @@ export interface SiteSources {
   readonly clock: Clock;
   readonly time: Pick<SwarmTime, "nowMs">;
   readonly pastUsage: Pick<PastUsageReader, "requests">;
-  readonly accessLogs: Pick<AccessLogs, "read">;
+  readonly accessLogs: AccessLogs;
 }
 
 type Facts = Pick<ErrorWarning, "share" | "usualShare" | "paths">;

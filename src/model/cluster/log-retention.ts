@@ -3,7 +3,6 @@
 import { rpcError, truncate } from "../../base/index.ts";
 
 const hourMs = 3_600_000;
-/** The longest `--log-retention`. */
 const retentionMaxMs = 30 * 24 * hourMs;
 
 export const logRetentionValues = "off, or hours or days from 1h to 30d";

@@ -6,10 +6,7 @@ import type { DiskSpace, UsageCopyAnswer, UsageCopyRequest } from "../../gen/ske
 export const usagePeriodMs = 10_000;
 /** This long after the end of such a step, every proxy has reported its requests. */
 export const requestsSettleMs = 3_000;
-/**
- * The maximum number of tasks in one report. Further tasks of the node are not sampled.
- * @limit Logs and dashboards: sampled tasks per node
- */
+/** @limit Logs and dashboards: sampled tasks per node */
 export const usageTasksMax = 1_000;
 
 /** A part of the last 30 days, and how to divide it into periods. */

@@ -3,29 +3,14 @@
 import type { AccessLogFilter } from "../../gen/skep/v1/sites.ts";
 import type { LogGap } from "../tasks/logs.ts";
 
-export interface AccessLine {
-  readonly serviceId: string;
-  /** When the request came. */
-  readonly timeMs: number;
-  readonly host: string;
-  readonly client: string;
-  /** 0: the request ended without an answer. */
-  readonly status: number;
-  readonly bytes: number;
-  readonly durationMs: number;
-  readonly method: string;
-  readonly path: string;
-  readonly agent: string;
-}
-
 /**
- * The fields are: service ID, one that is skipped, time, duration, host, client address, status and bytes, and then
- * method, path and user agent in base64. HAProxy writes -1 for a duration or a status that it does not have.
+ * The fields are: service ID, site, arrival time, duration, host, client address, status and bytes, and then method,
+ * path and user agent in base64. HAProxy writes -1 for a duration or a status that it does not have, which becomes 0.
  */
 const pattern = /^(\S+) \S+ (\d{13}) (-1|\d{1,15}) ([\w.-]+) ([\da-f.:-]+) (-1|\d{1,3}) (\d{1,15}) (\S+) (\S+) (\S+)$/;
 
 /** Parses a line. All texts of the result are printable ASCII. Undefined: the line is damaged. */
-export function parseAccessLine(line: string): AccessLine | undefined {
+export function parseAccessLine(line: string) {
   const [, serviceId, time, duration, host = "", client = "", status, bytes, ...texts] = pattern.exec(line) ?? [];
   if (serviceId === undefined) return undefined;
   const [method = "", path = "", agent = ""] = texts.map(decoded);

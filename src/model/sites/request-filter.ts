@@ -2,21 +2,14 @@
 
 import type { AccessLogFilter } from "../../gen/skep/v1/sites.ts";
 
-/** The duration from which a request counts as slow. */
 const slowMs = 1_000;
 /** The connection became a WebSocket, so its duration is not a latency. */
 const switchingProtocols = 101;
 
-/** The fields of a line that need no decoding. */
-export interface RequestOutline {
-  readonly site: string;
-  readonly timeMs: number;
-  readonly durationMs: number;
-  /** 0: the request ended without a response. */
-  readonly status: number;
-}
+type RequestOutline = ReturnType<typeof outlineOf>;
 
-export function outlineOf(line: string): RequestOutline {
+/** The fields of a line that need no decoding. The status is 0 if the request ended without a response. */
+export function outlineOf(line: string) {
   const [, site = "", time, duration, , , status] = line.split(" ", 7);
   return { site, timeMs: Number(time), durationMs: Number(duration), status: Math.max(0, Number(status)) };
 }

@@ -48,10 +48,8 @@ interface Share {
   /** Each begins with its position and a space. */
   readonly lines: string[];
   bytes: number;
-  /** The position of the newest line that has gone. */
-  droppedAt: number;
-  /** When that request came. */
-  droppedMs: number;
+  /** The newest line that has gone, or only the position 0. */
+  dropped: string;
 }
 
 export class AccessLog {
@@ -78,12 +76,7 @@ export class AccessLog {
       this.newestMs = Math.max(this.newestMs, endMs);
       // Positions follow the time, so a reader's position stays right across a restart.
       this.#position = Math.max(this.#position + 1, endMs * 1_000);
-      const share = this.#shares.getOrInsertComputed(serviceId, () => ({
-        lines: [],
-        bytes: 0,
-        droppedAt: 0,
-        droppedMs: 0,
-      }));
+      const share = this.#shares.getOrInsertComputed(serviceId, () => ({ lines: [], bytes: 0, dropped: "0" }));
       // The join makes a copy. A slice would keep the whole chunk of its line in memory.
       const kept = [this.#position, line].join(" ");
       share.lines.push(kept);
@@ -110,8 +103,8 @@ export class AccessLog {
         .slice(-linesMax - 1);
     const { lines, isCut } = newestWithin(inOrder(shares.flatMap(newOf)), request);
     // The first response to a filter reports lost lines as gaps instead.
-    const hasLost =
-      !(filter && after === 0) && [this.#lostAt, ...shares.map(({ droppedAt }) => droppedAt)].some((at) => at > after);
+    const isFirstSearch = filter !== undefined && after === 0;
+    const hasLost = !isFirstSearch && this.#hasLost(shares, after);
     return { number, lines, position: Math.max(after, this.#position), isCut: isCut || hasLost, gaps: [] };
   }
 
@@ -120,7 +113,7 @@ export class AccessLog {
     const shares = [...(position === this.#position ? [] : this.#shares)].map(([serviceId, share]) => ({
       serviceId,
       lines: linesAfter(share, position).map(withoutPosition),
-      isCut: Math.max(share.droppedAt, this.#lostAt) > position,
+      isCut: this.#hasLost([share], position),
     }));
     return { shares, position: this.#position };
   }
@@ -128,11 +121,14 @@ export class AccessLog {
   /** The time from which the log has every request of these services. It has collected them since `startedMs`. */
   completeSinceMs(serviceIds: readonly string[], startedMs: number): number {
     // An earlier daemon may have dropped the lines before the oldest one.
-    const oldestMs = ({ lines: [first] }: Share): number =>
-      Math.min(startedMs, first ? outlineOf(withoutPosition(first)).timeMs : startedMs);
+    const oldestMs = ({ lines: [first] }: Share): number => Math.min(startedMs, first ? timeOf(first) : startedMs);
     const own = this.#sharesOf(serviceIds);
     const beganMs = Math.min(startedMs, ...[...this.#shares.values()].map(oldestMs));
-    return Math.max(beganMs, this.#lostMs, ...own.flatMap((share) => [oldestMs(share), share.droppedMs]));
+    return Math.max(beganMs, this.#lostMs, ...own.flatMap((share) => [oldestMs(share), timeOf(share.dropped)]));
+  }
+
+  #hasLost(shares: readonly Share[], after: number): boolean {
+    return this.#lostAt > after || shares.some(({ dropped }) => positionOf(dropped) > after);
   }
 
   #sharesOf(serviceIds: readonly string[]): readonly Share[] {
@@ -143,8 +139,7 @@ export class AccessLog {
   #halve(share: Share): void {
     const dropped = share.lines.splice(0, Math.ceil(share.lines.length / 2));
     const bytes = dropped.reduce((sum, { length }) => sum + length, 0);
-    share.droppedAt = positionOf(dropped.at(-1) ?? "0");
-    share.droppedMs = outlineOf(withoutPosition(dropped.at(-1) ?? "")).timeMs || 0;
+    share.dropped = dropped.at(-1) ?? share.dropped;
     share.bytes -= bytes;
     this.#bytes -= bytes;
   }
@@ -160,6 +155,7 @@ export function newestWithin(lines: readonly string[], { linesMax, bytesMax }: A
 
 const positionOf = (line: string): number => Number.parseInt(line, 10);
 const withoutPosition = (line: string): string => line.slice(line.indexOf(" ") + 1);
+const timeOf = (line: string): number => outlineOf(withoutPosition(line)).timeMs || 0;
 
 const linesAfter = ({ lines }: Share, position: number): string[] =>
   lines.slice(lines.findLastIndex((line) => positionOf(line) <= position) + 1);

@@ -1,7 +1,7 @@
 // Reads the counters of this node's running containers in rounds, and reports their usage. A node without running
 // tasks asks its engine nothing, and reports only what its host uses.
 
-import { type Counter, type Environment, messageOf, sleep } from "../../base/index.ts";
+import { type Counter, type Environment, mapAtMost, messageOf, sleep } from "../../base/index.ts";
 import type { ContainerStats, Engine } from "../../engine/index.ts";
 import { type HostUsage, type TaskAssignment, type UsageReport } from "../../gen/skep/v1/dispatcher.ts";
 import { sidecarIn, usagePeriodMs, usageTasksMax } from "../../model/index.ts";
@@ -10,8 +10,8 @@ import { type HostCounters, hostUsageBetween, type ReadHostCounters, usageBetwee
 
 /** The period is at least this long for each task. So the cost of sampling stops growing at 50 tasks. */
 const periodPerTaskMs = 200;
-/** The maximum number of calls at once. Engine 20.10 needs up to a second for a batch of any size. */
-const batchMax = 25;
+/** The maximum number of calls at once. Engine 20.10 needs up to a second for any number of them. */
+const callsMax = 25;
 /** A rate needs two readings. So a new container is also read this long before its first round. */
 const firstSampleDelayMs = 1_000;
 
@@ -25,7 +25,7 @@ export interface Sample extends RunningTask {
   readonly stats: ContainerStats | undefined;
 }
 
-export interface UsageSamplerModules extends Omit<Environment, "random"> {
+interface UsageSamplerModules extends Omit<Environment, "random"> {
   readonly engine: Pick<Engine, "stats">;
   /** Absent: the engine is on another host. */
   readonly readHostCounters?: ReadHostCounters | undefined;
@@ -34,26 +34,17 @@ export interface UsageSamplerModules extends Omit<Environment, "random"> {
 }
 
 export class UsageSampler {
+  /** The readings of the last round, and what the host used in it. */
+  readings: readonly Sample[] = [];
+  host: HostUsage | undefined;
   readonly #modules: UsageSamplerModules;
   readonly #failures: Counter;
   readonly #calls = new AbortFanOut();
-  #readings: readonly Sample[] = [];
   #hostCounters: HostCounters | undefined;
-  #host: HostUsage | undefined;
 
   constructor(modules: UsageSamplerModules) {
     this.#modules = modules;
     this.#failures = modules.metrics.counter("skep_worker_stats_failures_total", "Failed readings of a task's usage.");
-  }
-
-  /** The readings of the last round. */
-  get readings(): readonly Sample[] {
-    return this.#readings;
-  }
-
-  /** What the host used in the last round. */
-  get host(): HostUsage | undefined {
-    return this.#host;
   }
 
   /** Rejects with the signal's reason. */
@@ -76,43 +67,33 @@ export class UsageSampler {
         await sleep(clock, Math.max(periodMs / 2, startMs + periodMs - clock.monotonic()), signal);
       }
     } finally {
-      this.#readings = [];
-      this.#host = undefined;
+      this.readings = [];
+      this.host = undefined;
     }
   }
 
   async #sampleAll(running: readonly RunningTask[], periodMs: number, signal: AbortSignal): Promise<void> {
-    const earlier = new Map(this.#readings.map(({ containerId, stats }) => [containerId, stats]));
+    const { clock, readHostCounters, report } = this.#modules;
+    const readAll = (some: readonly RunningTask[]) => mapAtMost(some, callsMax, (task) => this.#read(task, signal));
+    const earlier = new Map(this.readings.map(({ containerId, stats }) => [containerId, stats]));
     const added = running.filter(({ containerId }) => !earlier.has(containerId));
-    for (const { containerId, stats } of await this.#readAll(added, signal)) earlier.set(containerId, stats);
-    if (added.length > 0) await sleep(this.#modules.clock, firstSampleDelayMs, signal);
-    this.#readings = await this.#readAll(running, signal);
-    const tasks = this.#readings.flatMap(({ assignment, containerId, stats }) => {
+    for (const { containerId, stats } of await readAll(added)) earlier.set(containerId, stats);
+    if (added.length > 0) await sleep(clock, firstSampleDelayMs, signal);
+    this.readings = await readAll(running);
+    const tasks = this.readings.flatMap(({ assignment, containerId, stats }) => {
       const before = earlier.get(containerId);
       return (before && stats && usageBetween(assignment.id, before, stats)) ?? [];
     });
-    const host = this.#modules.readHostCounters && this.#hostUsage(await this.#modules.readHostCounters());
-    this.#host = host;
-    if (tasks.length > 0 || host) this.#modules.report({ tasks, periodMs, ...(host && { host }) });
-  }
-
-  #hostUsage(counters: HostCounters | undefined): HostUsage | undefined {
-    const before = this.#hostCounters;
+    const counters = await readHostCounters?.();
+    this.host = this.#hostCounters && counters && hostUsageBetween(this.#hostCounters, counters);
     this.#hostCounters = counters;
-    return before && counters && hostUsageBetween(before, counters);
+    signal.throwIfAborted();
+    if (tasks.length > 0 || this.host) report({ tasks, periodMs, ...(this.host && { host: this.host }) });
   }
 
-  async #readAll(tasks: readonly RunningTask[], signal: AbortSignal): Promise<readonly Sample[]> {
-    const readings: Sample[] = [];
-    for (let at = 0; at < tasks.length; at += batchMax) {
-      readings.push(...(await Promise.all(tasks.slice(at, at + batchMax).map((task) => this.#read(task)))));
-      signal.throwIfAborted();
-    }
-    return readings;
-  }
-
-  async #read(task: RunningTask): Promise<Sample> {
+  async #read(task: RunningTask, ended: AbortSignal): Promise<Sample> {
     const { engine, log } = this.#modules;
+    ended.throwIfAborted();
     try {
       const stats = await this.#calls.withSignal((signal) => engine.stats(task.containerId, signal));
       // The engine gives every container of a network namespace that namespace's traffic. Only its owner counts it.

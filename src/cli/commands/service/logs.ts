@@ -129,11 +129,8 @@ export function periodQuery(flags: PeriodFlags, nowMs: number) {
 export function sinceStamp(since: string, nowMs: number, flag = "since"): string {
   if (/^\d+(\.\d+)?$/.test(since)) return since;
   const at = parseTime(since, nowMs);
-  if (Number.isNaN(at)) {
-    throw new CliError(
-      `invalid value for "${flag}": failed to parse value as time or duration: ${JSON.stringify(since)}`,
-    );
-  }
+  const problem = `failed to parse value as time or duration: ${JSON.stringify(since)}`;
+  if (Number.isNaN(at)) throw new CliError(`invalid value for "${flag}": ${problem}`);
   // Further digits would be rounding errors, and could exclude the line from which the time was copied.
   return `${(at / 1000).toFixed(6)}000`;
 }

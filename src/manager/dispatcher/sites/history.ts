@@ -10,7 +10,6 @@ import {
   usagePeriodMs,
 } from "../../../model/index.ts";
 
-/** How long the leader keeps the history of requests in memory. */
 const historyMs = 3_600_000;
 const stepMs = usagePeriodMs;
 

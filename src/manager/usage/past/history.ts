@@ -26,19 +26,14 @@ const diskOrder: readonly PastDisk["Use"][] = ["skep", "engine", "data"];
 const lagMaxMs = 80_000;
 /** A new leader has taken its first sample within this time. */
 const settleMs = 30_000;
-/**
- * A margin at the start of the history: its oldest samples are being overwritten, and a request takes time to arrive.
- */
+/** A margin at the start of the history, whose oldest samples are being overwritten while a request is under way. */
 const edgeMs = 5 * 60_000;
 /** The most node series that are read to confirm that a period has samples. */
 const witnessesMax = 20;
-/**
- * The *pulse* is a series that gets a sample whenever a leader records. Its values are the numbers of other samples
- * recorded at that moment, so it reveals both outages and lost samples.
- */
+/** This series gets a sample whenever a leader records, with the number of other samples taken at that moment. */
 const pulse = seriesName("node", pulseKey);
 
-export type PastUsageModules = CopiesModules & Pick<RecorderModules, "measure">;
+export type PastUsageModules = CopiesModules & RecorderModules;
 
 export class PastUsageReader {
   /** Each manager keeps a copy of the history. Gaps in this manager's copy are filled from the others. */
@@ -52,8 +47,7 @@ export class PastUsageReader {
 
   /** Rejects with the signal's reason. */
   async run(signal: AbortSignal): Promise<void> {
-    const { copies } = this;
-    await Promise.all([record({ ...this.#modules, copies }, signal), copies.run(signal)]);
+    await Promise.all([record(this.#modules, this.copies, signal), this.copies.run(signal)]);
   }
 
   /** The names of the services or the IDs of the nodes that have a history, also if they were removed. */
@@ -75,10 +69,11 @@ export class PastUsageReader {
     const beats = await this.#read("node", pulseKey, range, periods);
     // For each period, the seconds in which a leader was recording.
     const led = beats.MeasuredSeconds;
+    const names = await this.copies.names();
     // Data from before format level 11 has no pulse. There, a sample of any node shows that a leader was recording.
-    const nodes = led.includes(0) ? (await this.copies.names()).filter((name) => kindOf(name) === "node") : [];
+    const nodes = led.includes(0) ? names.filter((name) => kindOf(name) === "node") : [];
     const witnessed = await this.#secondsOf(nodes.slice(0, witnessesMax), periods, false);
-    const damaged = await this.#damagedPeriods(beats, type, keys);
+    const damaged = await this.#damagedPeriods(beats, names, type, keys);
     const isTooOld = range.sinceMs < Math.min(range.untilMs, nowMs - keptMs - edgeMs);
     const gaps = isTooOld ? [{ ...range, untilMs: Math.min(range.untilMs, sinceMs), isPartial: false }] : [];
     for (const [at, time] of periods.Times.entries()) {
@@ -97,10 +92,10 @@ export class PastUsageReader {
    * is cleared if the series of `keys` cover all of it, or if all series together have as many samples as the pulse
    * counted.
    */
-  async #damagedPeriods(beats: PastUsage, type: Kind, keys?: readonly string[]): Promise<ReadonlySet<number>> {
+  async #damagedPeriods(beats: PastUsage, stored: readonly string[], type: Kind, keys?: readonly string[]) {
     const figure = pulseFigureOf(type);
     const { MeasuredSeconds: led, [figure]: counts } = beats;
-    const all = (await this.copies.names()).filter((name) => name !== pulse && pulseFigureOf(kindOf(name)) === figure);
+    const all = stored.filter((name) => name !== pulse && pulseFigureOf(kindOf(name)) === figure);
     const own = all.filter((name) => keys?.includes(name.split(".")[1] ?? ""));
     let open = [...led.keys()].filter((at) => led[at]);
     const prove = async (names: readonly string[], isLocal: boolean, countAt: (at: number) => number) => {

@@ -20,18 +20,16 @@ export interface Measured extends Omit<Usage, "Tasks"> {
 export interface RecorderModules {
   readonly clock: Clock;
   readonly time: SwarmTime;
-  readonly copies: Pick<Copies, "add">;
   /** `step` counts the ticks of the monotonic clock. */
   readonly measure: (step: number, signal: AbortSignal) => Promise<Measured>;
 }
 
 /** Rejects with the signal's reason. */
-export async function record({ clock, time, copies, measure }: RecorderModules, signal: AbortSignal): Promise<never> {
+export async function record({ clock, time, measure }: RecorderModules, copies: Copies, signal: AbortSignal) {
   const pending = new Map<string, { series: string; ticks: number[]; values: number[] }>();
   let tick = 0;
   let ticksPending = 0;
-  // The *pulse* is an extra series that counts each tick's samples by kind, so that lost samples can be detected. It
-  // borrows the fields of a node's sample for those counts.
+  // Counts each tick's samples by kind, in the fields of a node's sample, so that lost ones can be detected.
   let pulse = { ...noUsage };
   const write = (): void => {
     copies.add(tick, [...pending.values()]);
