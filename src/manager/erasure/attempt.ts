@@ -78,14 +78,14 @@ export class Attempt {
     if (busy) return { errors: [busy], isForTasks: true };
     await this.#change((row, view) => ({ parts: partsOf(view, stack, row.parts) }));
     await this.#deleteRows(dataRowsOf);
-    const holder = this.#standbyHolder();
-    if (holder) this.#errors.push(`${nodeName(holder)} has not deleted its standby's snapshots`);
+    const standby = this.#standbyText();
+    if (standby) this.#errors.push(standby);
     else await this.#eraseOnNodes();
     await this.#eraseBackups();
     await this.#removeObjects();
     await this.#deleteRows(historyRowsOf);
     await writer.update((tx) => this.#finish(tx));
-    return { errors: this.#errors, ...(holder && this.#errors.length === 1 && { isForTasks: true }) };
+    return { errors: this.#errors, ...(standby && this.#errors.length === 1 && { isForTasks: true }) };
   }
 
   get #row(): Erasure | undefined {
@@ -106,13 +106,16 @@ export class Attempt {
   }
 
   /** A copy that is under way would outlast the nodes' own erasure. So the loop of the standbys ends them first. */
-  #standbyHolder(): Node | undefined {
+  #standbyText(): string | undefined {
     const { store } = this.#modules;
-    return [...store.table("standby").all()]
-      .filter((row) => isBeingErased(store, row, this.#stack))
-      .flatMap(({ home, nodeId, former }) => [home, nodeId, ...former])
-      .map((id) => store.table("node").get(id))
-      .find(isResponsive);
+    for (const row of store.table("standby").all()) {
+      if (!isBeingErased(store, row, this.#stack)) continue;
+      const holder = [row.home, row.nodeId, ...row.former].map((id) => store.table("node").get(id)).find(isResponsive);
+      // While the row has a home, its fault is about the copying.
+      const reason = row.home === "" && row.fault !== "" ? `: ${row.fault}` : "";
+      if (holder) return `${nodeName(holder)} has not deleted its standby's snapshots${reason}`;
+    }
+    return undefined;
   }
 
   async #eraseOnNodes(): Promise<void> {

@@ -7,8 +7,8 @@ import { TransferStep } from "../../../src/gen/skep/v1/transfer.ts";
 import { createInsight } from "../../../src/manager/insight/index.ts";
 import type { LeaderRuntime } from "../../../src/manager/leader-runtime.ts";
 import { standbyStep } from "../../../src/manager/volumes/standby/index.ts";
-import { Upkeep } from "../../../src/manager/volumes/standby/upkeep.ts";
 import { zoneLabel } from "../../../src/model/index.ts";
+import { StandbySteps } from "../../../src/worker/volumes/standby/steps.ts";
 import { commandLineOf } from "../../cli/support/cluster.ts";
 import type { SimClusterOptions, SimServiceOptions } from "../../simulator/cluster/index.ts";
 import { StandbySwarm } from "../../support/standbys.ts";
@@ -342,7 +342,7 @@ volumes: {data: }`;
     await cluster.throughout("no pool is left", () => !hasPool("w1") && !hasPool("w2"), 30_000);
   });
 
-  test("fails while a standby cannot be deleted, but revokes the stack's credentials", async () => {
+  test("fails while a standby cannot be deleted, says why, and revokes the stack's credentials", async () => {
     const { cluster, hasPool } = await deployed(100);
     const skep = commandLineOf(cluster);
     await cluster.advance(30_000);
@@ -350,11 +350,17 @@ volumes: {data: }`;
     const request = { name: "ci", rights, validMs: 1e9, publicKey: "ci", serverNames: [] };
     const { control } = cluster.leading as LeaderRuntime;
     await cluster.do(control.credentials.create(control.requestId(), request));
-    const stuck = vi.spyOn(Upkeep.prototype, "dropFormer").mockResolvedValue();
+    const { run } = StandbySteps.prototype;
+    const stuck = vi.spyOn(StandbySteps.prototype, "run").mockImplementation(function (this: StandbySteps, step) {
+      const isDrop = step.order.step === TransferStep.STANDBY_DROP;
+      return isDrop
+        ? Promise.reject(new SwarmError("FailedPrecondition", "Read-only file system"))
+        : run.call(this, step);
+    });
     onTestFinished(() => stuck.mockRestore());
     const { exit, out, err } = await skep("stack erase -y shop");
     expect([exit, cluster.store.table("credential").size]).toEqual([1, 0]);
-    expect(out + err).toContain("has not deleted its standby's snapshots");
+    expect(out + err).toMatch(/has not deleted its standby's snapshots: node w\d: Read-only file system/);
     stuck.mockRestore();
     await cluster.eventually("the erasure has ended", () => cluster.store.table("erasure").size === 0, 150_000);
     expect([hasPool("w1"), hasPool("w2")]).toEqual([false, false]);

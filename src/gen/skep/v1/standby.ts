@@ -47,7 +47,7 @@ export interface Standby {
   readonly former: readonly string[];
   /** The ids of the volumes and directories that the snapshots have. */
   readonly volumes: readonly string[];
-  /** Why no node is eligible, or why the last cycles have failed. */
+  /** Why no node is eligible, or why the last cycles have failed. During an erasure, why a node keeps its snapshots. */
   readonly fault: string;
   /** Present: the home runs its tasks under this lease, or is about to. */
   readonly lease:

@@ -237,7 +237,9 @@ export class StandbyLoop extends LeaderLoop<Modules> {
     const isOver = isErased || nowMs - (watch.superfluousSinceMs ?? nowMs) >= lingerMs;
     if (isErased && row.home !== "") watch.upkeepDueMs = 0;
     const change = (changed: Standby) => () => upkeep.update((now) => deepEqual(now, row) && changed);
-    if (row.fault !== "") return this.#upkeepJobs.start(row.id, change({ ...row, fault: "" }));
+    // Only an erasure waits for the deletion, and shows why it fails.
+    const fault = isErased && row.home === "" ? upkeep.dropFault.slice(0, faultLengthMax) : "";
+    if (row.fault !== fault) return this.#upkeepJobs.start(row.id, change({ ...row, fault }));
     if (!isOver || nowMs < watch.upkeepDueMs) return;
     // A row without a home is never wanted again, so no later label finds a copy that is half deleted.
     if (row.home !== "") return this.#upkeepJobs.start(row.id, change(withNodes(row, { home: "", nodeId: "" })));

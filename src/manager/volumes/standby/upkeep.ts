@@ -36,6 +36,8 @@ export class Upkeep {
   fault: string | undefined;
   /** The same for the images and project files on the standby. */
   needsFault: string | undefined;
+  /** Why a former node has failed to delete its snapshots at the last try. Empty: none has. */
+  dropFault = "";
   readonly #id: string;
   readonly #modules: UpkeepModules;
   #unfit: { readonly nodeId: string; readonly sinceMs: number } | undefined;
@@ -97,6 +99,7 @@ export class Upkeep {
    */
   async dropFormer(row: Standby, sparesHeld: boolean, signal: AbortSignal): Promise<void> {
     const { store, jobs, time, log } = this.#modules;
+    let fault = "";
     for (const nodeId of row.former) {
       const node = store.table("node").get(nodeId);
       const now = store.table("standby").get(row.id);
@@ -107,11 +110,13 @@ export class Upkeep {
         if (node && (await standbyStep(jobs, nodeId, TransferStep.STANDBY_DROP, fields, signal))) continue;
       } catch (error) {
         signal.throwIfAborted();
-        log.debug("deleting a former standby failed", { pool: row.pool, error: messageOf(error) });
+        fault = messageOf(error);
+        log.debug("deleting a former standby failed", { pool: row.pool, error: fault });
         continue;
       }
       await this.update((stored) => ({ ...stored, former: stored.former.filter((id) => id !== nodeId) }));
     }
+    this.dropFault = fault;
   }
 
   /** Changes the row, unless `change` returns nothing. */
