@@ -3,8 +3,11 @@
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { type Entry, packEntries } from "../../../src/cli/export/tar.ts";
+import { Quiesce } from "../../../src/gen/skep/v1/transfer.ts";
+import { longPauseError } from "../../../src/model/index.ts";
+import { Quiescer } from "../../../src/worker/volumes/transfer/quiescer.ts";
 import { contentOf } from "../../simulator/cluster/data/files.ts";
 import { blocksOf } from "../../support/manual.ts";
 import { startBlog } from "../volumes/blog.ts";
@@ -46,6 +49,22 @@ describe("an export", () => {
       expect(contentOf(Buffer.from(files[`data/${name}/0000001`] ?? "")).count).toBeGreaterThan(0);
     expect(swarm.volumes()).toEqual(["shop_data", "shop_uploads"]);
   });
+
+  test.each(["w1", "w2"])(
+    "warns if %s pauses its tasks instead of stopping them, because its disk is full",
+    async (name) => {
+      const swarm = await startSwarm(2);
+      await swarm.deploy(twoNodes);
+      const { run } = Quiescer.prototype;
+      using _ = vi.spyOn(Quiescer.prototype, "run").mockImplementation(async function (this: Quiescer, ...call) {
+        const [[volume], how] = call;
+        if (how === Quiesce.PAUSE) throw longPauseError("the copy needs");
+        const isFull = volume?.name === (name === "w1" ? "shop_data" : "shop_uploads");
+        return { ...(await run.apply(this, call)), isPausedForSpace: isFull };
+      });
+      expect((await swarm.export()).text).toContain("the node's disk is too full to restart a task");
+    },
+  );
 
   test("fails without a file while a node is down, and while the stack changes", async () => {
     const swarm = await startSwarm(2);
