@@ -31,13 +31,22 @@ export function tarHeaderOf({ name, type, mode, size = 0, target = "" }: Archive
   if (fits && Buffer.byteLength(path) === path.length && Buffer.byteLength(target) <= nameLengthMax)
     return ustarBlock(path.slice(0, Math.max(0, cut)), path.slice(cut + 1), fields);
   const records = Buffer.from(paxRecord("path", path) + (target && paxRecord("linkpath", target)));
-  const replaced = { ...fields, target: target && "PaxHeader" };
-  return Buffer.concat([
-    ustarBlock("", "PaxHeader", { ...replaced, flag: "x", size: records.length }),
-    records,
-    tarPaddingOf(records.length),
-    ustarBlock("", "PaxHeader", replaced),
-  ]);
+  return withPaxHeader(records, { ...fields, target: target && "PaxHeader" });
+}
+
+/**
+ * The whole entry of a file that is one hole, in GNU tar's sparse format 0.1. Each character of `name` is one byte, so
+ * it need not be UTF-8.
+ */
+export function tarHoleOf(name: string, length: number): Buffer {
+  const sparse = { size: length, numblocks: 1, map: `${length},0`, name };
+  const text = Object.entries(sparse).map(([key, value]) => paxRecord(`GNU.sparse.${key}`, String(value), "latin1"));
+  return withPaxHeader(Buffer.from(text.join(""), "latin1"), {
+    flag: typeFlags.file,
+    mode: 0o600,
+    size: 0,
+    target: "",
+  });
 }
 
 /** A global pax header that has only a comment. */
@@ -150,12 +159,25 @@ function parsePax(records: Buffer): Partial<TarHeader> {
 
 const invalidHeader = () => new Error("the archive has an invalid header");
 
+interface UstarFields {
+  readonly flag: string;
+  readonly mode: number;
+  readonly size: number;
+  readonly target: string;
+}
+
+/** The header of an entry whose name is among its pax records. */
+function withPaxHeader(records: Buffer, fields: UstarFields): Buffer {
+  return Buffer.concat([
+    ustarBlock("", "PaxHeader", { ...fields, flag: "x", size: records.length }),
+    records,
+    tarPaddingOf(records.length),
+    ustarBlock("", "PaxHeader", fields),
+  ]);
+}
+
 /** Owners, times and device numbers are zero. */
-function ustarBlock(
-  prefix: string,
-  name: string,
-  fields: { flag: string; mode: number; size: number; target: string },
-) {
+function ustarBlock(prefix: string, name: string, fields: UstarFields) {
   const { flag, mode, size, target } = fields;
   const block = Buffer.allocUnsafe(tarBlockBytes).fill(0);
   let checksum = 0;
@@ -176,8 +198,8 @@ function ustarBlock(
 const octal = (value: number, digits: number): string => `${value.toString(8).padStart(digits, "0")} `;
 
 /** A record begins with its length, which includes those digits. */
-function paxRecord(key: string, value: string): string {
+function paxRecord(key: string, value: string, encoding: BufferEncoding = "utf8"): string {
   const rest = ` ${key}=${value}\n`;
-  const length = Buffer.byteLength(rest);
+  const length = Buffer.byteLength(rest, encoding);
   return `${length + String(length + String(length).length).length}${rest}`;
 }

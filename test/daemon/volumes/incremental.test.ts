@@ -86,6 +86,13 @@ describe.skipIf(!canRun)(...title, () => {
     await w.expectEqualBackup();
   });
 
+  test("has a placeholder for a file of any name and length", async () => {
+    const names = String.raw`"$(printf 'a b\n\377*')" é 'back\slash' ./--delete "$(printf %0200d 1)/$(printf %0200d 2)"`;
+    const w = await rig(`mkdir "$(printf %0200d 1)"; : > empty; for name in ${names}; do seq 2000 > "$name"; done`);
+    await w.makeCopy();
+    expect(sh(w.copy, `stat -c '%s %b' empty ${names}`)).toBe(`0 0\n${"8893 0\n".repeat(5)}`);
+  });
+
   test("copies a socket that everybody may use, whether it is old or made between the passes", async () => {
     const w = await rig(`echo 1 > cold; ${makeSocket}`);
     await w.makeCopy(`mkdir d; cd d; echo 2 > hot; ${makeSocket}`);

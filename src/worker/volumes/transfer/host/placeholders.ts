@@ -1,42 +1,28 @@
 // A placeholder stands for an unchanged file in a staging copy. It has the file's length and attributes, and is one hole.
 
-import { appendFile, mkdir, open } from "node:fs/promises";
-import { dirname } from "node:path";
-import { type Entry, encoding, selectFiles } from "./listing.ts";
+import { appendFile } from "node:fs/promises";
+import { tarEnd, tarHoleOf } from "../../../../model/index.ts";
+import { encoding, selectFiles } from "./listing.ts";
+import { run } from "./programs.ts";
 
-/** Half of Node's threads for files, so the store's writes need not wait. */
-const lanes = 2;
-/** Bounds the memory for the directories that are known to exist. */
-const directoriesMax = 100_000;
-
-/** Makes a hole for each file that both listings have. `copy` must be empty, so that no link leads out of it. */
+/**
+ * Makes a hole for each file that both listings have, in an empty `copy`. tar does that in a third of the CPU time that
+ * Node's threads take, and leaves those to the store.
+ */
 export function makePlaceholders(
   listings: readonly [string, string],
   copy: string,
   signal: AbortSignal,
 ): Promise<void> {
-  const pathOf = (name: string): Buffer => Buffer.concat([Buffer.from(`${copy}/`), Buffer.from(name, encoding)]);
-  const directories = new Set<string>();
-  const make = async ({ name, length }: Entry): Promise<void> => {
-    signal.throwIfAborted();
-    const directory = dirname(name);
-    if (!directories.has(directory)) await mkdir(pathOf(directory), { recursive: true });
-    if (directories.size >= directoriesMax) directories.clear();
-    directories.add(directory);
-    const file = await open(pathOf(name), "wx", 0o600);
-    try {
-      await file.truncate(length);
-    } finally {
-      await file.close();
-    }
-  };
-  return selectFiles("unchanged", listings, signal, async (files) => {
-    const rest = files.values();
-    const running = Array.from({ length: lanes }, async () => {
-      for (const file of rest) await make(file);
-    });
-    await Promise.allSettled(running);
-    await Promise.all(running);
+  return run(["tar", "-x", "-f", "-", "--touch", "--no-same-owner", "--no-same-permissions"], {
+    directories: { copy },
+    signal,
+    feed: async (write) => {
+      await selectFiles("unchanged", listings, signal, (files) =>
+        write(Buffer.concat(files.map(({ name, length }) => tarHoleOf(name, length)))),
+      );
+      await write(tarEnd());
+    },
   });
 }
 

@@ -106,16 +106,27 @@ export function start(command: Command, { signal, directories, usesSocket = fals
   return { input, output, exit };
 }
 
-/** Runs a program without input. Throws unless its exit code is 0 or `tolerated`. */
+interface RunOptions extends ProgramOptions {
+  readonly tolerated?: number | undefined;
+  /** Writes the input of a program that prints nothing. Absent: it has no input. */
+  readonly feed?: (write: (bytes: Uint8Array) => Promise<void>) => Promise<void>;
+}
+
+/** Runs a program. Throws unless its exit code is 0 or `tolerated`. */
 export async function run(
   command: Command,
-  options: ProgramOptions & { readonly tolerated?: number | undefined },
+  options: RunOptions,
   onOutput: (chunk: Buffer) => Promise<void> | void = () => {},
 ): Promise<void> {
   const { input, output, exit } = start(command, options);
+  const write = async (bytes: Uint8Array): Promise<void> => {
+    if (input.writable && !input.write(bytes)) await drained(input);
+  };
+  const [fed] = await Promise.allSettled([options.feed?.(write)]);
   input.end();
   for await (const chunk of output) await onOutput(chunk as Buffer);
   const ended = await exit;
+  if (fed.status === "rejected") throw fed.reason;
   if (ended.code === 0) return;
   const error = exitError(command[0], ended);
   if (isNoSpace(error)) throw new SwarmError("ResourceExhausted", error.message);
