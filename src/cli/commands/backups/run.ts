@@ -12,7 +12,9 @@ import { humanSize } from "../volumes/words.ts";
 import { backupsOfProject } from "./projects.ts";
 import { pauseText, separatePauseText, skippedTestText, unconfirmedText } from "./words.ts";
 
-const pollMs = 200;
+/** The time between two polls is a share of the time so far, so that the last one adds little to a short run. */
+const poll = { share: 1 / 25, minMs: 40, maxMs: 200 };
+const retryMs = 1_000;
 /** The time that `backup run` waits for an unresponsive leader. */
 const silenceMaxMs = 60_000;
 /** More names would make the address too long. */
@@ -135,8 +137,11 @@ async function* endedRuns(
   const { io } = context;
   const open = new Map(requests.map(({ Name, Number: number }) => [Name, number]));
   let bar = new ByteProgress(io.stderr);
-  while (open.size > 0) {
-    await io.sleep(pollMs, signal);
+  for (const startMs = io.monotonic(); open.size > 0;) {
+    await io.sleep(
+      Math.min(poll.maxMs, Math.max(poll.minMs, Math.round((io.monotonic() - startMs) * poll.share))),
+      signal,
+    );
     const names = [...open.keys()].slice(0, namesMax);
     const { State, Backups } = await statusOf(names, signal, context);
     if (State !== "on") throw new CliError(`backups are now ${State}: run 'skep backup ls' for details`);
@@ -166,7 +171,7 @@ async function statusOf(
   { client, io }: CommandContext,
 ): Promise<BackupList> {
   const options = { query: { names: names.join(",") }, headers: { "Skep-Consistency": "linearizable" }, signal };
-  for (const endMs = io.monotonic() + silenceMaxMs; ; await io.sleep(5 * pollMs, signal)) {
+  for (const endMs = io.monotonic() + silenceMaxMs; ; await io.sleep(retryMs, signal)) {
     try {
       return await client.get<BackupList>("/skep/v1/backups", options);
     } catch (error) {
