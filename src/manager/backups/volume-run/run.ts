@@ -269,10 +269,12 @@ export class VolumeRun {
     const volumes = members.map(({ plan }) => plan.id);
     const result = await this.#copies.draftInPool(volumes);
     const pauseMs = this.#copies.pauseOf(volumes.join(", "), result);
-    await claimed;
     const upload = async (member: Member, at: number) =>
-      [member, await outcomeOf(this.#uploads.publish(member, result.drafts[at], pauseMs))] as const;
-    return new Map(await Promise.all(members.map(upload)));
+      [member, await outcomeOf(this.#uploads.publish(member, result.drafts[at], pauseMs, claimed))] as const;
+    const outcomes = await Promise.all(members.map(upload));
+    // Without the claim, the whole run fails.
+    await claimed;
+    return new Map(outcomes);
   }
 
   async #saveInPlace(members: readonly Member[], claimed: Promise<void>): Promise<Map<Member, Outcome>> {
@@ -284,7 +286,7 @@ export class VolumeRun {
     const pauseMs = this.#copies.pauseOf(volumes.join(", "), result);
     const outcomes = new Map<Member, Outcome>();
     for (const [at, member] of members.entries())
-      outcomes.set(member, await outcomeOf(this.#uploads.publish(member, result.drafts[at], pauseMs)));
+      outcomes.set(member, await outcomeOf(this.#uploads.publish(member, result.drafts[at], pauseMs, claimed)));
     return outcomes;
   }
 }

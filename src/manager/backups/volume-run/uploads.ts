@@ -43,12 +43,20 @@ export class Uploads {
     return this.#uploadFiles(member, size, instant);
   }
 
-  /** Turns a *draft*, a snapshot that the node took in place and that does not count yet, into a backup. */
-  async publish(member: Member, draft: Draft | undefined, pauseMs: number): Promise<LastSnapshot> {
+  /**
+   * Turns a *draft*, a snapshot that the node took in place and that does not count yet, into a backup. The
+   * node's files are compared meanwhile, but nothing is stored or written before `claimed` has resolved.
+   */
+  async publish(
+    member: Member,
+    draft: Draft | undefined,
+    pauseMs: number,
+    claimed: Promise<void>,
+  ): Promise<LastSnapshot> {
     if (draft?.tree === undefined) throw new SwarmError("Internal", "the node did not report a draft snapshot");
     await this.#home.requireSameSource(member);
     const size = { bytes: draft.tree.diskBytes, files: draft.tree.files };
-    return this.#uploadFiles(member, size, { timeMs: draft.timeMs, pauseMs }, draft);
+    return this.#uploadFiles(member, size, { timeMs: draft.timeMs, pauseMs }, draft, claimed);
   }
 
   /**
@@ -77,6 +85,7 @@ export class Uploads {
     size: TreeSize | undefined,
     { timeMs, pauseMs }: Instant,
     draft?: Draft,
+    claimed?: Promise<void>,
   ): Promise<LastSnapshot> {
     const { store, clock } = this.#context;
     const record = backupRecordOf(store, member.plan.id);
@@ -84,6 +93,7 @@ export class Uploads {
     // The volume's own directory is an entry too.
     const isEmpty = size !== undefined && size.files <= 1;
     const found = { isEmpty: isEmpty && !isUsuallyEmptied(record, clock.now()), loss };
+    await claimed;
     const upload = await this.#upload(member, found, { draft, timeMs });
     const saved = { ...savedOf(upload), ...(draft?.saved && { bytes: draft.saved.bytes }) };
     const image = this.#imageOf(member.plan);
