@@ -1,10 +1,10 @@
 // What real `btrfs receive` makes of streams that are cut, or are not the snapshot that the leader has named.
 
-import { execFile, execFileSync, spawn } from "node:child_process";
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statfsSync } from "node:fs";
+import { ChildProcess, execFile, execFileSync, spawn } from "node:child_process";
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { messageOf, orAborted, silentLog } from "../../../src/base/index.ts";
 import { StandbySnapshot, TransferOrder } from "../../../src/gen/skep/v1/transfer.ts";
 import { removeImage, removeUnit } from "../../../src/worker/volumes/pools/host/image.ts";
@@ -121,6 +121,28 @@ onRealHosts(...needs(["btrfs", "mkfs.ext4"], "a standby's pool", { timeout: 120_
     expect(await isCurrent()).toBe(false);
     await home.takePoint("minute", (work) => work());
     expect(await isCurrent()).toBe(false);
+  });
+
+  test("notices each kind of change after an idle time, in which it starts no program", async () => {
+    for (const change of ["chmod 755 rows", "echo x >rows/idle", "rm rows/idle"]) {
+      await home.takePoint("minute", (work) => work());
+      expect(await home.hasChanged()).toBe(false);
+      {
+        using spawned = vi.spyOn(ChildProcess.prototype as unknown as { spawn(): void }, "spawn");
+        expect([await home.hasChanged(), spawned.mock.calls.length]).toEqual([false, 0]);
+      }
+      sh(change);
+      expect(await home.hasChanged(), change).toBe(true);
+    }
+  });
+
+  test("counts the writes in memory again after a user has unmounted it", async () => {
+    const pool = await create(new Pool(join(root, "remounted"), undefined, silentLog));
+    const { usedBytes } = pool.space;
+    execFileSync("umount", [pool.mountPath]);
+    await pool.mount();
+    writeFileSync(join(pool.live, "file"), Buffer.alloc(2 ** 24));
+    expect(pool.space.usedBytes - usedBytes).toBeGreaterThan(2 ** 23);
   });
 
   test("lets no path of a stream leave its directory, and deletes what a stream leaves there", async () => {

@@ -26,6 +26,7 @@ import {
 import type { PauseWriters, PoolMember } from "../pools.ts";
 import type { Phase } from "../repairs.ts";
 import { type Space, sizeFor, spareBytesOf } from "../space.ts";
+import { IdleCheck } from "./idle-check.ts";
 import { addUnit, createImage, mountImage, removeImage, removeUnit, shell } from "./image.ts";
 import { SpaceWatch } from "./space-watch.ts";
 
@@ -72,6 +73,7 @@ export class Pool {
   /** The ids of the points that are being read, once for each reader. */
   readonly #read: string[] = [];
   readonly #watch: SpaceWatch;
+  readonly #idle = new IdleCheck(this);
   #manifest: Manifest | undefined;
 
   constructor(directory: string, manifest: Manifest | undefined, log: Log, pauseWriters?: PauseWriters) {
@@ -210,11 +212,7 @@ export class Pool {
   async hasChanged(pointId?: string): Promise<boolean> {
     // Without `pointId`, the newest point is compared.
     const newest = (await this.points()).findLast(({ id }) => id === (pointId ?? id));
-    // The command flushes the pool, and ends its output with the last transaction that has changed the subvolume.
-    const script = 'for path; do btrfs subvolume find-new "$path" 9000000000000000000; done';
-    const said = await shell(this.mountPath, script, this.live, ...(newest ? [this.pathOf(newest)] : []));
-    const [live, saved] = [...said.matchAll(/marker was (\d+)/g)].map(([, number]) => Number(number));
-    return live === undefined || saved === undefined || live > saved;
+    return !(await this.#idle.equals(newest?.id ?? "", () => this.#equals(newest)));
   }
 
   /** Flushes the pool, so that a snapshot is quick. Throws if there is no space for one, or it would be incomplete. */
@@ -269,6 +267,14 @@ export class Pool {
   hold({ id }: Point): Disposable {
     this.#read.push(id);
     return { [Symbol.dispose]: () => void this.#read.splice(this.#read.indexOf(id), 1) };
+  }
+
+  async #equals(point: Point | undefined): Promise<boolean> {
+    // The command flushes the pool, and ends its output with the last transaction that has changed the subvolume.
+    const script = 'for path; do btrfs subvolume find-new "$path" 9000000000000000000; done';
+    const said = await shell(this.mountPath, script, this.live, ...(point ? [this.pathOf(point)] : []));
+    const [live, saved] = [...said.matchAll(/marker was (\d+)/g)].map(([, number]) => Number(number));
+    return live !== undefined && saved !== undefined && live <= saved;
   }
 
   async #create(): Promise<void> {

@@ -6,6 +6,7 @@
 
 import { existsSync, readFileSync, statfsSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { type Log, messageOf, SwarmError } from "../../../../base/index.ts";
 import { megabytes } from "../../../../model/index.ts";
 import { Semaphore } from "../../../tasks/semaphore.ts";
@@ -22,13 +23,14 @@ import {
   type SpaceStep,
 } from "../space.ts";
 import { growImage, shell } from "./image.ts";
+import { OpenCounter } from "./open-counter.ts";
 
 const retryMs = 1_000;
-/** A timer may fire this much too early. */
-const slackMs = 2;
 /** Moving in leaves at least this much room in a pool that cannot grow as far as it should. */
 const spareBytesMin = 96 * 1024 * 1024;
 const never = new AbortController().signal;
+/** The next wakeup of each period. It costs more than a look, so the pools with the same period share it. */
+const wakeups = new Map<number, Promise<unknown>>();
 
 export interface WatchedPool {
   readonly name: string;
@@ -51,7 +53,10 @@ export class SpaceWatch {
   readonly #pool: WatchedPool;
   readonly #log: Log;
   readonly #growth = new Semaphore(() => 1);
-  #timer: NodeJS.Timeout | undefined;
+  /** The bytes of the writes that are still in memory. */
+  readonly #unwritten = new OpenCounter(() => this.#pathOf("allocation/data/bytes_may_use"));
+  /** Identifies the loop that is running. */
+  #loop: symbol | undefined;
   #last: { readonly usedBytes: number; readonly contentBytes: number; readonly atMs: number } | undefined;
   /** The forecast: what a fast writer is about to add. */
   #comingBytes = 0;
@@ -70,37 +75,35 @@ export class SpaceWatch {
   }
 
   get isRunning(): boolean {
-    return this.#timer !== undefined;
+    return this.#loop !== undefined;
   }
 
   start(): void {
-    if (this.#timer === undefined) this.#lookAfter(0);
+    if (!this.isRunning) void this.#keepLooking();
   }
 
   stop(): void {
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
+    this.#loop = undefined;
     this.#last = undefined;
+    this.#unwritten.close();
   }
 
   /** Counts the writes that are still in memory, which `statfs` leaves out. The kernel answers both without the disk. */
   get space(): Space {
     const { blocks, bavail, bsize } = statfsSync(this.#pool.live);
-    const usedBytes = (blocks - bavail) * bsize + this.#counter("data/bytes_may_use");
+    const usedBytes = (blocks - bavail) * bsize + this.#unwritten.value;
     return { sizeBytes: blocks * bsize, usedBytes: Math.min(blocks * bsize, usedBytes) };
   }
 
   /** The content of all files, in `live` and in the restore points. */
   get contentBytes(): number {
-    return (
-      this.#counter("data/bytes_used") + this.#counter("data/bytes_reserved") + this.#counter("data/bytes_may_use")
-    );
+    return this.#counter("data/bytes_used") + this.#counter("data/bytes_reserved") + this.#unwritten.value;
   }
 
   /** The number of the newest transaction, which every change begins. Linux 5.11 has added it. */
   get idleStamp(): string | undefined {
-    const path = `/sys/fs/btrfs/${this.#pool.uuid()}/generation`;
-    return this.#counter("data/bytes_may_use") === 0 && existsSync(path) ? readFileSync(path, "utf8") : undefined;
+    const path = this.#pathOf("generation");
+    return this.#unwritten.value === 0 && existsSync(path) ? readFileSync(path, "utf8") : undefined;
   }
 
   get disk(): Disk {
@@ -120,18 +123,19 @@ export class SpaceWatch {
   }
 
   #counter(name: string): number {
-    return Number(readFileSync(`/sys/fs/btrfs/${this.#pool.uuid()}/allocation/${name}`, "utf8"));
+    return Number(readFileSync(this.#pathOf(`allocation/${name}`), "utf8"));
   }
 
-  #lookAfter(ms: number): void {
-    const look = async (): Promise<void> => {
-      // A pool that a user has unmounted has no space to watch.
-      const nextMs = await this.#look().catch(() => retryMs);
-      if (this.#timer === timer) this.#lookAfter(nextMs);
-    };
-    // Pools with the same period look at the same time.
-    const timer = setTimeout(() => void look(), ms && ms - ((performance.now() + slackMs) % ms) + slackMs).unref();
-    this.#timer = timer;
+  #pathOf(name: string): string {
+    return `/sys/fs/btrfs/${this.#pool.uuid()}/${name}`;
+  }
+
+  async #keepLooking(): Promise<void> {
+    const loop = Symbol();
+    this.#loop = loop;
+    await wakeupWithin(0);
+    // A pool that a user has unmounted has no space to watch.
+    while (this.#loop === loop) await wakeupWithin(await this.#look().catch(() => retryMs));
   }
 
   /** Returns the time until the next look. */
@@ -230,4 +234,8 @@ export class SpaceWatch {
       await shell(dirname(this.#pool.live), freed);
     }
   }
+}
+
+function wakeupWithin(ms: number): Promise<unknown> {
+  return wakeups.getOrInsertComputed(ms, () => sleep(ms, undefined, { ref: false }).then(() => wakeups.delete(ms)));
 }
