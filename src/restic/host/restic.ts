@@ -3,15 +3,13 @@
 import { createHmac } from "node:crypto";
 import { lstat, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { StringDecoder } from "node:string_decoder";
-import { findPrograms, makeDirectories, systemClock } from "../../base/host/index.ts";
-import { childController, isKind, onAbort, SwarmError, sleep, tryParseJson } from "../../base/index.ts";
+import { makeDirectories } from "../../base/host/index.ts";
+import { isKind, SwarmError, tryParseJson } from "../../base/index.ts";
 import type { Repository, UploadedSnapshot } from "../../gen/skep/v1/transfer.ts";
 import {
   attachmentBytesMax,
   type BackupSnapshot,
   type BackupTarget,
-  backupTargetKind,
   type CreatedRepository,
   type DraftPass,
   isVolumeRepository,
@@ -26,7 +24,6 @@ import {
   type SavedFile,
   type SavedName,
   type SnapshotFacts,
-  stateRepositoryName,
 } from "../../model/index.ts";
 import { hasFailedWith, ResticFailure } from "../failures.ts";
 import {
@@ -38,7 +35,6 @@ import {
   treeName,
   withPaths,
 } from "../files.ts";
-import { type Lock, mayBeInterrupted, parseLock, unlockMethod } from "../locks.ts";
 import {
   countOf,
   draftTag,
@@ -50,63 +46,30 @@ import {
   parseSnapshots,
   tagsOf,
 } from "../tags.ts";
-import { type Patience, usualPatience } from "../watchdog.ts";
-import { CallRecords, type CallRecordsPlace, lockOwnerOf } from "./call-records.ts";
-import { requireMounted } from "./directory-target.ts";
+import { type CallOptions, type Command, ResticCalls } from "./calls.ts";
 import { restoreHoles } from "./holes.ts";
 import { withLiveDirectory } from "./live-directory.ts";
-import { type Invocation, runRestic, sourceCommand } from "./process.ts";
-import { featureSetting, findRestic, requireSsh, usualDirectories } from "./program.ts";
-import { Scratch, type ScratchPlace } from "./scratch.ts";
+import { type Invocation, sourceCommand } from "./process.ts";
+import { featureSetting } from "./program.ts";
+import { type LockOptions, RepositoryLocks } from "./repository-locks.ts";
 
-/** The timeout for a repository that another restic process has locked. */
-const lockMsMax = 60_000;
-const lockRetryMs = 5_000;
-/** Any further locks of a repository count as unreadable. */
-const locksReadMax = 20;
-const inNewPidNamespace = ["unshare", "--pid", "--fork", "--kill-child"];
-/** @limit Backups: size of one repository's snapshot list */
-const outputBytesMax = 64 * 1024 * 1024;
 const idsPerCall = 1_000;
 /** The name of a stream's file in its snapshot. */
 const streamName = "data";
-/** These commands read the records of directories, or write packs. */
-const scratchCommands = ["backup", "restore", "ls", "dump", "check", "prune"];
 
-/** `writtenBytes`: what the call may write to this host's disks. */
-type Command = Invocation & { readonly writtenBytes?: number | undefined };
-
-export interface HostResticOptions extends Partial<Patience> {
-  /** Where restic may be. */
-  readonly directories?: readonly string[];
-  readonly lockMs?: number;
-  /** Where restic may keep its cache during a call. */
-  readonly scratch?: readonly ScratchPlace[];
-  /** Where to record the calls that take a lock. Absent: a lock outlasts a reboot. */
-  readonly records?: CallRecordsPlace;
-}
+export type HostResticOptions = CallOptions & LockOptions;
 
 export class HostRestic implements Restic {
-  readonly #options: Required<Omit<HostResticOptions, "records">>;
-  readonly #scratch: Scratch;
-  readonly #records: CallRecords | undefined;
-  /** The running `removeDeadLocks` of each repository. A second one could remove a lock that was taken in between. */
-  readonly #removals = new Map<string, Promise<void>>();
-  #program: string | undefined;
+  readonly #calls: ResticCalls;
+  readonly #locks: RepositoryLocks;
 
   constructor(options: HostResticOptions = {}) {
-    this.#options = { ...usualPatience, directories: usualDirectories(), lockMs: lockMsMax, scratch: [], ...options };
-    this.#scratch = new Scratch(this.#options.scratch);
-    this.#records = options.records && new CallRecords(options.records);
+    this.#calls = new ResticCalls(options);
+    this.#locks = new RepositoryLocks(this.#calls, options);
   }
 
-  async requireUsable(target: BackupTarget & { readonly name?: string }, signal: AbortSignal): Promise<void> {
-    await this.#findProgram();
-    const { url, name = stateRepositoryName } = target;
-    const kind = backupTargetKind(url);
-    if (kind === "sftp") await requireSsh();
-    if (kind === "folder")
-      await requireMounted(url, isVolumeRepository(name) ? stateRepositoryName : undefined, signal);
+  requireUsable(target: BackupTarget & { readonly name?: string }, signal: AbortSignal): Promise<void> {
+    return this.#calls.requireUsable(target, signal);
   }
 
   nodePassword(recoveryKey: string, name: string): string {
@@ -114,19 +77,17 @@ export class HostRestic implements Restic {
   }
 
   async create(repository: Repository, signal: AbortSignal): Promise<CreatedRepository> {
-    const isNew = await this.#text({ repository, args: ["cat", "config"], isReadOnly: true, signal }).then(
+    const isNew = await this.#calls.text({ repository, args: ["cat", "config"], isReadOnly: true, signal }).then(
       () => false,
       (error: unknown) => hasFailedWith(error, "noRepository") || Promise.reject(error),
     );
-    if (isNew) await this.#text({ repository, args: ["init"], signal });
+    if (isNew) await this.#calls.text({ repository, args: ["init"], signal });
     if (!isVolumeRepository(repository.name)) return { isNew, nodeKeyId: "" };
     const node = nodeRepository(this, repository);
     const known = isNew ? undefined : await this.#keyIdOf(node, signal);
     if (known !== undefined) return { isNew, nodeKeyId: known };
     const args = ["key", "add", "--user=node", "--host=skep"];
-    const output = await this.#unlocked({ repository, args, input: `${node.password}\n`, signal }, (it) =>
-      this.#text(it),
-    );
+    const output = await this.#unlockedText({ repository, args, input: `${node.password}\n`, signal });
     return { isNew, nodeKeyId: /\b[0-9a-f]{64}\b/.exec(output)?.[0] ?? (await this.#keyIdOf(node, signal)) ?? "" };
   }
 
@@ -170,7 +131,7 @@ export class HostRestic implements Restic {
     call: PointCall,
   ): Promise<UploadedSnapshot> {
     const { wrapper, ...reading } = readingInPlace(path, call, flagsOf(facts, tagsOf(facts)));
-    const features = await featureSetting(await this.#findProgram(), "device-id-for-hardlinks");
+    const features = await featureSetting(await this.#calls.findProgram(), "device-id-for-hardlinks");
     return this.#save({ repository, ...reading, wrapper: [...features, ...wrapper], signal: call.signal }, call);
   }
 
@@ -192,7 +153,7 @@ export class HostRestic implements Restic {
     { isOnlyDraft = false } = {},
   ): Promise<string> {
     const args = ["tag", "--json", ...tagsOf(facts).map((tag) => `--set=${tag}`), checkedId(draftId)];
-    const [tagged] = await Promise.allSettled([this.#unlocked({ repository, args, signal }, (it) => this.#text(it))]);
+    const [tagged] = await Promise.allSettled([this.#unlockedText({ repository, args, signal })]);
     const reported = tagged.status === "fulfilled" ? parseRetagged(tagged.value) : undefined;
     // The list costs a request for each snapshot.
     if (isOnlyDraft && reported !== undefined) return reported;
@@ -205,7 +166,7 @@ export class HostRestic implements Restic {
   }
 
   withCache<T>({ name }: Repository, work: () => Promise<T>): Promise<T> {
-    return this.#scratch.keep(name, work);
+    return this.#calls.withCache(name, work);
   }
 
   /** With plain `--stdin`, restic would save a broken stream as a success. */
@@ -254,7 +215,12 @@ export class HostRestic implements Restic {
   }
 
   async *readStream(repository: Repository, snapshotId: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
-    yield* this.#run({ repository, args: ["dump", checkedId(snapshotId), `/${streamName}`], isReadOnly: true, signal });
+    yield* this.#calls.run({
+      repository,
+      args: ["dump", checkedId(snapshotId), `/${streamName}`],
+      isReadOnly: true,
+      signal,
+    });
   }
 
   async listNames(
@@ -264,13 +230,18 @@ export class HostRestic implements Restic {
     signal: AbortSignal,
   ): Promise<readonly SavedName[]> {
     const command = withPaths(["cat", "tree"], [`${checkedId(id)}:${snapshotPathOf(path)}`]);
-    return parseSavedNames(tryParseJson(await this.#text({ repository, ...command, isReadOnly: true, signal })));
+    return parseSavedNames(tryParseJson(await this.#calls.text({ repository, ...command, isReadOnly: true, signal })));
   }
 
   async *listFiles(repository: Repository, snapshotId: string, path: string, call: ListCall): AsyncIterable<SavedFile> {
     const flags = ["--json", ...(call.recurses ? ["--recursive"] : [])];
     const command = withPaths(["ls", ...flags, checkedId(snapshotId)], [snapshotPathOf(path)]);
-    for await (const message of this.#messages({ repository, ...command, isReadOnly: true, signal: call.signal })) {
+    for await (const message of this.#calls.messages({
+      repository,
+      ...command,
+      isReadOnly: true,
+      signal: call.signal,
+    })) {
       const file = parseSavedFile(message, path);
       if (file) yield file;
     }
@@ -280,25 +251,26 @@ export class HostRestic implements Restic {
   readFile(repository: Repository, snapshotId: string, path: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
     const whole = snapshotPathOf(path);
     const command = withPaths(["dump"], [`${checkedId(snapshotId)}:${dirname(whole)}`, `/${basename(whole)}`]);
-    return this.#run({ repository, ...command, isReadOnly: true, signal });
+    return this.#calls.run({ repository, ...command, isReadOnly: true, signal });
   }
 
   /** Lists the snapshots afterwards, because restic's exit code does not tell of a refused deletion. */
   async forget(repository: Repository, snapshotIds: readonly string[], signal: AbortSignal): Promise<void> {
     await this.#forget(repository, snapshotIds, signal);
-    const left = await this.#text({ repository, args: ["list", "snapshots"], isReadOnly: true, signal });
+    const left = await this.#calls.text({ repository, args: ["list", "snapshots"], isReadOnly: true, signal });
     if (snapshotIds.some((id) => left.includes(id))) throw new ResticFailure("undeleted", repository);
   }
 
   async prune(repository: Repository, signal: AbortSignal, isExact = false): Promise<void> {
     await this.#forget(repository, parseDrafts(await this.#list(repository, signal)).ids, signal);
     const args = ["prune", "--quiet", ...(isExact ? ["--max-unused=0"] : [])];
-    await this.#unlocked({ repository, args, signal }, (it) => this.#text(it));
+    await this.#unlockedText({ repository, args, signal });
   }
 
   async storedBytes(repository: Repository, signal: AbortSignal): Promise<number> {
     const args = ["stats", "--mode=raw-data", "--json", "--quiet"];
-    const [, bytes] = /"total_size":(\d+)/.exec(await this.#text({ repository, args, isReadOnly: true, signal })) ?? [];
+    const [, bytes] =
+      /"total_size":(\d+)/.exec(await this.#calls.text({ repository, args, isReadOnly: true, signal })) ?? [];
     if (bytes === undefined) throw new SwarmError("Unknown", "restic reported no size");
     return Number(bytes);
   }
@@ -310,46 +282,29 @@ export class HostRestic implements Restic {
     signal: AbortSignal,
   ): Promise<void> {
     const args = ["check", "--quiet", ...(subset ? [`--read-data-subset=${subset.part}/${subset.parts}`] : [])];
-    await this.#text({ repository, args, isReadOnly: true, signal });
+    await this.#calls.text({ repository, args, isReadOnly: true, signal });
   }
 
-  async interruptedRepositories(): Promise<readonly string[]> {
-    return [...new Set((await this.#records?.interrupted())?.map(({ repository }) => repository))];
+  interruptedRepositories(): Promise<readonly string[]> {
+    return this.#locks.interruptedRepositories();
   }
 
   removeDeadLocks(repository: Repository, signal: AbortSignal): Promise<void> {
-    return this.#removals.getOrInsertComputed(repository.name, () =>
-      this.#removeDeadLocks(repository, signal).finally(() => this.#removals.delete(repository.name)),
-    );
+    return this.#locks.removeDeadLocks(repository, signal);
   }
 
-  /** locks.ts has the rules. */
-  async #removeDeadLocks(repository: Repository, signal: AbortSignal): Promise<void> {
-    const calls = (await this.#records?.interrupted())?.filter((call) => call.repository === repository.name) ?? [];
-    if (calls.length === 0) return;
-    const read = (...args: string[]) => this.#text({ repository, args, isReadOnly: true, signal });
-    const lockIds = async (): Promise<string[]> => (await read("list", "locks")).split("\n").filter(isSnapshotId);
-    const locks = new Map<string, Lock | undefined>();
-    for (const id of await lockIds())
-      locks.set(id, locks.size < locksReadMax ? parseLock(await read("cat", "lock", id).catch(() => "")) : undefined);
-    const owner = await lockOwnerOf(calls);
-    const method = unlockMethod([...locks.values()], owner);
-    if (method)
-      await this.#text({ repository, args: ["unlock"], wrapper: method === "plain" ? [] : inNewPidNamespace, signal });
-    const left = method ? await lockIds() : [...locks.keys()];
-    if (left.some((id) => locks.has(id) && mayBeInterrupted(locks.get(id), owner)))
-      throw new ResticFailure("locked", repository);
-    for (const { file } of calls) await this.#records?.remove(file);
+  #unlockedText(invocation: Invocation): Promise<string> {
+    return this.#locks.unlocked(invocation, (each) => this.#calls.text(each));
   }
 
   #list(repository: Repository, signal: AbortSignal): Promise<string> {
-    return this.#text({ repository, args: ["snapshots", "--json"], isReadOnly: true, signal });
+    return this.#calls.text({ repository, args: ["snapshots", "--json"], isReadOnly: true, signal });
   }
 
   async #forget(repository: Repository, snapshotIds: readonly string[], signal: AbortSignal): Promise<void> {
     for (let start = 0; start < snapshotIds.length; start += idsPerCall) {
       const args = ["forget", "--quiet", ...snapshotIds.slice(start, start + idsPerCall).map(checkedId)];
-      await this.#unlocked({ repository, args, signal }, (it) => this.#text(it));
+      await this.#unlockedText({ repository, args, signal });
     }
   }
 
@@ -358,13 +313,17 @@ export class HostRestic implements Restic {
     const writtenBytes = size && Math.min(size.lengthBytes, size.diskBytesMax);
     const reading = (...args: string[]): Command => ({ repository, args, isReadOnly: true, writtenBytes, signal });
     if (size && size.lengthBytes > size.diskBytesMax) {
-      const entries = this.#messages(reading("ls", "--json", id));
-      await restoreHoles({ entries, read: (path) => this.#run(reading("dump", id, path)) }, target, size.diskBytesMax);
+      const entries = this.#calls.messages(reading("ls", "--json", id));
+      await restoreHoles(
+        { entries, read: (path) => this.#calls.run(reading("dump", id, path)) },
+        target,
+        size.diskBytesMax,
+      );
     }
     const flags = ["--json", "--sparse", ...(verifies ? ["--verify"] : []), `--target=${target}`];
     const args = ["restore", ...flags, id];
     const command = call.only ? withPaths([...args, "--include"], [patternOf(call.only)]) : { args };
-    for await (const message of this.#messages({ ...reading(), ...command })) {
+    for await (const message of this.#calls.messages({ ...reading(), ...command })) {
       const doneBytes = countOf(message, "bytes_restored") + countOf(message, "bytes_skipped");
       onProgress?.({ doneBytes, totalBytes: countOf(message, "total_bytes") });
     }
@@ -375,7 +334,7 @@ export class HostRestic implements Restic {
     let saved: UploadedSnapshot | undefined;
     let skipped = 0;
     const save = async (each: Invocation): Promise<void> => {
-      for await (const message of this.#messages(each)) {
+      for await (const message of this.#calls.messages(each)) {
         const id = fieldOf(message, "snapshot_id");
         const bytes = countOf(message, "total_bytes_processed");
         if (isSnapshotId(id)) saved = { id, bytes, addedBytes: countOf(message, "data_added_packed") };
@@ -386,7 +345,7 @@ export class HostRestic implements Restic {
         throw new SwarmError("Unknown", `restic found ${skipped} unchanged files instead of ${parent.unchangedFiles}`);
     };
     try {
-      await this.#unlocked({ ...invocation, args: ["backup", "--json", ...args] }, save);
+      await this.#locks.unlocked({ ...invocation, args: ["backup", "--json", ...args] }, save);
     } catch (error) {
       // With exit code 3, restic has saved a snapshot that lacks files.
       if (saved && invocation.maySkipFiles && hasFailedWith(error, "incomplete"))
@@ -402,7 +361,7 @@ export class HostRestic implements Restic {
   async #keyIdOf(repository: Repository, signal: AbortSignal): Promise<string | undefined> {
     try {
       const keys = tryParseJson(
-        await this.#text({ repository, args: ["key", "list", "--json"], isReadOnly: true, signal }),
+        await this.#calls.text({ repository, args: ["key", "list", "--json"], isReadOnly: true, signal }),
       );
       const id = fieldOf(Array.isArray(keys) && keys.find((key) => fieldOf(key, "current") === true), "id");
       return isSnapshotId(id) ? id : "";
@@ -410,89 +369,6 @@ export class HostRestic implements Restic {
       if (isKind(error, "PermissionDenied")) return undefined;
       throw error;
     }
-  }
-
-  /**
-   * Runs `work`, and retries while the repository is locked. It removes only the locks that restic finds stale, or that
-   * a reboot has left, because a user's own restic may be pruning.
-   */
-  async #unlocked<T>(invocation: Invocation, work: (invocation: Invocation) => Promise<T>): Promise<T> {
-    const { repository, signal } = invocation;
-    // A worker gets the target's credentials only with a job, so it cannot remove dead locks any earlier. If a lock
-    // stays, `work` reports that.
-    await this.removeDeadLocks(repository, signal).catch(() => undefined);
-    const onStart = (pid: number) => this.#records?.add(repository.name, pid);
-    const endMs = systemClock.monotonic() + this.#options.lockMs;
-    for (let count = 0; ; count++) {
-      try {
-        return await work({ ...invocation, onStart });
-      } catch (error) {
-        if (!hasFailedWith(error, "locked") || (count > 0 && systemClock.monotonic() >= endMs)) throw error;
-      }
-      if (count > 0) await sleep(systemClock, lockRetryMs, signal);
-      await this.#text({ repository, args: ["unlock"], signal });
-    }
-  }
-
-  /**
-   * Returns restic's output. If its cache was deleted for lack of space, it runs again with the next cache location.
-   */
-  async #text(invocation: Invocation): Promise<string> {
-    for (let count = 0; ; count++) {
-      try {
-        return await this.#output(invocation);
-      } catch (error) {
-        if (!hasFailedWith(error, "crowded") || count >= this.#options.scratch.length) throw error;
-      }
-    }
-  }
-
-  async #output(invocation: Invocation): Promise<string> {
-    const chunks: Buffer[] = [];
-    let length = 0;
-    for await (const chunk of this.#run(invocation)) {
-      length += chunk.length;
-      if (length > outputBytesMax) throw new SwarmError("ResourceExhausted", "restic printed more than 64 MiB");
-      chunks.push(chunk);
-    }
-    return Buffer.concat(chunks).toString();
-  }
-
-  async *#messages(invocation: Command): AsyncIterable<unknown> {
-    const decoder = new StringDecoder();
-    let rest = "";
-    for await (const chunk of this.#run(invocation)) {
-      const lines = (rest + decoder.write(chunk)).split("\n");
-      rest = lines.pop() ?? "";
-      yield* lines.map((line) => tryParseJson(line)).filter((message) => message !== undefined);
-    }
-  }
-
-  async *#run(invocation: Command): AsyncIterable<Buffer> {
-    const { repository, args, writtenBytes, signal } = invocation;
-    if (!/^[a-z][\w.-]*$/.test(repository.name))
-      throw new SwarmError("InvalidArgument", `${JSON.stringify(repository.name)} is not a valid repository name`);
-    await this.requireUsable(repository, signal);
-    const program = await this.#findProgram();
-    const directory =
-      scratchCommands.includes(args[0] ?? "") && (await this.#scratch.open(repository.name, writtenBytes));
-    if (!directory) return yield* runRestic(program, invocation, this.#options);
-    const call = childController(signal);
-    onAbort(directory.crowded, () => call.abort(new ResticFailure("crowded", repository)));
-    try {
-      yield* runRestic(program, { ...invocation, scratch: directory.path, signal: call.signal }, this.#options);
-    } finally {
-      call.abort();
-      await directory.close();
-    }
-  }
-
-  /** Finds restic. A restic that is installed or removed later needs no restart of the daemon. */
-  async #findProgram(): Promise<string> {
-    const known = this.#program;
-    if (known !== undefined && (await findPrograms("restic", [dirname(known)])).length > 0) return known;
-    this.#program = await findRestic(this.#options.directories);
-    return this.#program;
   }
 }
 
