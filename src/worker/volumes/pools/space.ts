@@ -18,6 +18,8 @@ const fastestBytesPerMs = mebibyte;
 const lookMsMax = 1_000;
 const lookStepMs = 16;
 const halfLifeMsMin = 1_000;
+/** The metadata of a file, for an estimate of the space that a copy takes. */
+export const entryBytes = 1_024;
 
 export interface Space {
   readonly sizeBytes: number;

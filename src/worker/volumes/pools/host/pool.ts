@@ -8,7 +8,7 @@
 
 import { randomBytes, randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
-import { chmod, mkdir, readdir, rename, rm, rmdir } from "node:fs/promises";
+import { chmod, mkdir, readdir, rename, rm, rmdir, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { type Log, messageOf, SwarmError } from "../../../../base/index.ts";
 import { Semaphore } from "../../../tasks/semaphore.ts";
@@ -23,7 +23,7 @@ import {
   pointName,
   sparePoints,
 } from "../points.ts";
-import type { PauseWriters, PoolMember } from "../pools.ts";
+import { keyOf, type PauseWriters, type PoolMember } from "../pools.ts";
 import type { Phase } from "../repairs.ts";
 import { type Space, sizeFor, spareBytesOf } from "../space.ts";
 import { IdleCheck } from "./idle-check.ts";
@@ -203,6 +203,15 @@ export class Pool {
 
   async points(): Promise<readonly Point[]> {
     return parsePoints((await readdir(join(this.mountPath, "points")).catch(absent)) ?? []);
+  }
+
+  /** The restore points that have the files of a member, or of a former one. */
+  async pointsOf(id: string): Promise<readonly Point[]> {
+    const points = await this.points();
+    const found = await Promise.all(
+      points.map((point) => stat(join(this.pathOf(point), keyOf(id), "data")).catch(absent)),
+    );
+    return points.filter((_, at) => found[at]);
   }
 
   pathOf(point: Point): string {
