@@ -1,12 +1,14 @@
 // A pool's copy on a second node: whole clusters on virtual time.
 
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { SwarmError } from "../../../src/base/index.ts";
+import { SwarmError, sleep } from "../../../src/base/index.ts";
 import { AccessRole } from "../../../src/gen/skep/v1/access.ts";
-import { TransferStep } from "../../../src/gen/skep/v1/transfer.ts";
+import { TransferResult, TransferStep } from "../../../src/gen/skep/v1/transfer.ts";
+import { Displaced, Target } from "../../../src/manager/backups/target.ts";
 import { createInsight } from "../../../src/manager/insight/index.ts";
 import type { LeaderRuntime } from "../../../src/manager/leader-runtime.ts";
 import { standbyStep } from "../../../src/manager/volumes/standby/index.ts";
+import { TransferJobs } from "../../../src/manager/volumes/transfer/index.ts";
 import { zoneLabel } from "../../../src/model/index.ts";
 import { StandbySteps } from "../../../src/worker/volumes/standby/steps.ts";
 import { commandLineOf } from "../../cli/support/cluster.ts";
@@ -377,4 +379,36 @@ volumes: {data: }`;
     await cluster.eventually("the erasure has ended", () => cluster.store.table("erasure").size === 0, 150_000);
     expect(hasPool("w2")).toBe(false);
   });
+});
+
+test("a backup of a pool numbers and uploads nothing before it has read the target's claim", async () => {
+  const swarm = await StandbySwarm.start({ hosts: 2, isSilent: true });
+  const { cluster } = swarm;
+  const skep = commandLineOf(cluster);
+  await swarm.create();
+  await swarm.untilCurrent();
+  // A simulated pool has no restore points, so the node's answers are made up.
+  const { run } = TransferJobs.prototype;
+  using steps = vi.spyOn(TransferJobs.prototype, "run").mockImplementation(async function (
+    this: TransferJobs,
+    ...call
+  ) {
+    const drafts = [{ pointId: "1", tree: { files: 2 } }];
+    const isMadeUp = call[1].step === TransferStep.DRAFT || call[1].step === TransferStep.UPLOAD;
+    return isMadeUp ? TransferResult.fromPartial({ drafts, saved: { id: "12345678" } }) : run.apply(this, call);
+  });
+  const written = () => ({
+    uploads: steps.mock.calls.filter(([, { step }]) => step === TransferStep.UPLOAD).length,
+    number: cluster.store.table("backup").get("data")?.number,
+  });
+  await skep("backup init /mnt/backups");
+  expect(await skep("backup run data")).toMatchObject({ exit: 0 });
+  await cluster.advance(10_000);
+  const before = written();
+  using _ = vi.spyOn(Target.prototype, "requireClaim").mockImplementation(async (signal) => {
+    await sleep(cluster.clock, 5_000, signal);
+    throw new Displaced("elsewhere", []);
+  });
+  expect(await skep("backup run data")).toMatchObject({ exit: 1, err: expect.stringContaining("now suspended") });
+  expect(written()).toEqual(before);
 });
