@@ -57,6 +57,7 @@ export class VolumeRun {
     const { signal } = this.#context;
     const { point } = this.#work;
     // The *claim* shows that no other swarm has taken over the target. It is read while the node copies.
+    // The upload cannot begin beside it, because restic writes to the target as soon as it has derived its key.
     const claimed = this.#requireClaim();
     claimed.catch(() => undefined);
     try {
