@@ -55,7 +55,7 @@ describe("an export", () => {
     async (name) => {
       const swarm = await startSwarm(2);
       await swarm.deploy(twoNodes);
-      const { run } = Quiescer.prototype;
+      const run = Reflect.get(Quiescer.prototype, "run");
       using _ = vi.spyOn(Quiescer.prototype, "run").mockImplementation(async function (this: Quiescer, ...call) {
         const [[volume], how] = call;
         if (how === Quiesce.PAUSE) throw longPauseError("the copy needs");

@@ -352,7 +352,7 @@ volumes: {data: }`;
     const request = { name: "ci", rights, validMs: 1e9, publicKey: "ci", serverNames: [] };
     const { control } = cluster.leading as LeaderRuntime;
     await cluster.do(control.credentials.create(control.requestId(), request));
-    const { run } = StandbySteps.prototype;
+    const run = Reflect.get(StandbySteps.prototype, "run");
     const stuck = vi.spyOn(StandbySteps.prototype, "run").mockImplementation(function (this: StandbySteps, step) {
       const isDrop = step.order.step === TransferStep.STANDBY_DROP;
       return isDrop
@@ -388,7 +388,7 @@ test("a backup of a pool numbers and uploads nothing before it has read the targ
   await swarm.create();
   await swarm.untilCurrent();
   // A simulated pool has no restore points, so the node's answers are made up.
-  const { run } = TransferJobs.prototype;
+  const run = Reflect.get(TransferJobs.prototype, "run");
   using steps = vi.spyOn(TransferJobs.prototype, "run").mockImplementation(async function (
     this: TransferJobs,
     ...call
