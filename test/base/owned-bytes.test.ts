@@ -1,12 +1,11 @@
-// Buffers of streams: which ones are freed and when, and what collects the others.
+// Buffers of streams: which ones are freed, and when.
 
-import { PassThrough, Writable } from "node:stream";
+import { duplexPair, PassThrough, Writable } from "node:stream";
 import { setImmediate } from "node:timers/promises";
-import { GCProfiler } from "node:v8";
-import { runInNewContext } from "node:vm";
+import { connect, createServer } from "node:tls";
 import { markAsUntransferable } from "node:worker_threads";
 import { describe, expect, test } from "vitest";
-import { consumed, gathered, noteStreamed } from "../../src/base/host/index.ts";
+import { consumed, gathered } from "../../src/base/host/index.ts";
 import { frameOf, free, joinAndFree, narrow, own, piecesOf, readFrames, writeAndFree } from "../../src/base/index.ts";
 
 const size = 64 * 1024;
@@ -103,19 +102,18 @@ describe("a gathered stream", () => {
   });
 });
 
-test("every 4 MiB of a stream cause one minor collection, and short chunks none", () => {
-  const collectionsFor = (chunkBytes: number): readonly string[] => {
-    const chunk = Buffer.alloc(chunkBytes);
-    const profiler = new GCProfiler();
-    profiler.start();
-    for (let bytes = 0; bytes < 40 * 1024 * 1024; bytes += chunkBytes) noteStreamed(chunk);
-    return profiler.stop().statistics.map(({ gcType }) => gcType);
-  };
-  collectionsFor(size);
-  // V8 may add a collection of its own.
-  const types = collectionsFor(size);
-  expect(types.filter((type) => type === "Scavenge").length).toBeGreaterThanOrEqual(10);
-  expect(types.length).toBeLessThan(15);
-  expect(collectionsFor(4_096).length).toBeLessThan(5);
-  expect(runInNewContext("typeof gc")).toBe("undefined");
+test("a gathered stream frees what Node has read from TLS", async () => {
+  const psk = Buffer.alloc(32);
+  const ciphers = "TLS_AES_128_GCM_SHA256";
+  const server = createServer({ ciphers, pskCallback: () => psk });
+  const toServer = { ciphers, pskCallback: () => ({ psk, identity: "test" }), checkServerIdentity: () => undefined };
+  server.on("secureConnection", (socket) => socket.end(Buffer.alloc(16 * size)));
+  const [near, far] = duplexPair();
+  server.emit("connection", far);
+  const socket = connect({ ...toServer, socket: near });
+  const buffers = new Set<ArrayBufferLike>();
+  socket.on("data", ({ buffer }: Buffer) => buffers.add(buffer));
+  for await (const chunk of consumed(socket)) free(chunk);
+  expect(buffers.size).toBeGreaterThan(0);
+  expect([...buffers].reduce((bytes, { byteLength }) => bytes + byteLength, 0)).toBeLessThan(size);
 });

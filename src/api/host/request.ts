@@ -4,7 +4,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
-import { gathered, noteStreamed } from "../../base/host/index.ts";
+import { gathered } from "../../base/host/index.ts";
 import { joinAndFree, own, SwarmError } from "../../base/index.ts";
 import { type ApiRequest, type Caller, requestBytesMax } from "../index.ts";
 
@@ -166,7 +166,6 @@ function readBody(message: IncomingMessage, limitMs: number): Promise<Uint8Array
     const chunks: Buffer[] = [];
     let bytesTotal = 0;
     message.on("data", (chunk: Buffer) => {
-      noteStreamed(chunk);
       bytesTotal += chunk.length;
       if (bytesTotal > requestBytesMax) {
         message.removeAllListeners("data").resume();

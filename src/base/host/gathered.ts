@@ -4,7 +4,6 @@ import type { Readable } from "node:stream";
 import { setImmediate } from "node:timers/promises";
 import { joinAndFree, own } from "../owned-bytes.ts";
 import { Wake } from "../wake.ts";
-import { noteStreamed } from "./young-garbage.ts";
 
 /** A socket reads up to 64 KiB at a time, so a joined chunk has at most 256 KiB. */
 const gatheredBytes = 192 * 1024;
@@ -19,7 +18,6 @@ export function gathered(stream: Readable): AsyncGenerator<Uint8Array, void, voi
   const wake = new Wake();
   let bytes = 0;
   const gather = (chunk: Buffer): void => {
-    noteStreamed(chunk);
     chunks.push(own(chunk));
     if ((bytes += chunk.length) >= gatheredBytes) stream.pause();
     wake.notify();

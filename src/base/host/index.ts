@@ -10,4 +10,3 @@ export { type MetricsRegistry, openMetrics } from "./metrics.ts";
 export { systemRandom } from "./random.ts";
 export { findPrograms, type ProgramEnd, pathDirectories, runProgram } from "./run-program.ts";
 export { killGroup, startSupervised, withUsualPriority } from "./supervised.ts";
-export { noteStreamed } from "./young-garbage.ts";

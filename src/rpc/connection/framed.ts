@@ -4,7 +4,6 @@
 
 import type { Duplex } from "node:stream";
 import { status } from "@grpc/grpc-js";
-import { noteStreamed } from "../../base/host/index.ts";
 import { type Clock, free, own, type SwarmError, type Timer, writeAndFree } from "../../base/index.ts";
 import { LineEnd } from "../../gen/skep/v1/line.ts";
 import { connectionError } from "./dial-error.ts";
@@ -151,7 +150,6 @@ export class FramedConnection {
   #onData(chunk: Buffer): void {
     if (!this.#isReading) return;
     this.#lastReceivedMs = this.#clock.monotonic();
-    noteStreamed(chunk);
     const bytes = this.#headerStart ? Buffer.concat([this.#headerStart, chunk]) : chunk;
     this.#headerStart = undefined;
     // Whether a handler got a view into the chunk. If none did, its memory is freed without waiting for the GC.

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { promisify } from "node:util";
 import { createGunzip, gunzip as gunzipAsync, gunzipSync } from "node:zlib";
-import { makeDirectories, noteStreamed } from "../../../base/host/index.ts";
+import { makeDirectories } from "../../../base/host/index.ts";
 import {
   type Clock,
   type Counter,
@@ -367,7 +367,6 @@ function gunzipStream(packed: Bytes, onChunk: (chunk: Buffer) => void): Promise<
   }
   return pipeline(freedAfterUse(), unpacker, async (chunks: AsyncIterable<Buffer>) => {
     for await (const chunk of chunks) {
-      noteStreamed(chunk);
       onChunk(chunk);
     }
   });

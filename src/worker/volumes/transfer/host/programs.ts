@@ -2,13 +2,7 @@
 
 import { delimiter } from "node:path";
 import type { Duplex, Readable, Writable } from "node:stream";
-import {
-  findPrograms,
-  killGroup,
-  noteStreamed,
-  pathDirectories,
-  startSupervised,
-} from "../../../../base/host/index.ts";
+import { findPrograms, killGroup, pathDirectories, startSupervised } from "../../../../base/host/index.ts";
 import { drained, isNoSpace, own, SwarmError, writeAndFree } from "../../../../base/index.ts";
 import type { Bytes } from "../files.ts";
 import { confined, type JailDirectories, readyFd, systemDirectories } from "./jail.ts";
@@ -177,7 +171,6 @@ export function exitError(program: string, { code, message }: Exit): SwarmError 
 async function* untilEnd(output: Readable): Bytes {
   try {
     for await (const chunk of output as AsyncIterable<Buffer>) {
-      noteStreamed(chunk);
       yield own(chunk);
     }
   } catch {
