@@ -1,6 +1,6 @@
 // Reads streams of bytes: as a whole, or as the frames of Docker's streams.
 
-import { free, joinAndFree, own } from "./owned-bytes.ts";
+import { free, own } from "./owned-bytes.ts";
 
 /** All bytes of a stream. Throws the error of `tooLongError` as soon as there are more than `bytesMax`. */
 export async function readAll(
@@ -28,10 +28,12 @@ const headerBytes = 8;
 
 /** Puts the header before the payload. An *owned* payload, whose memory nothing else uses, is freed at once. */
 export function frameOf(kind: number, payload: Uint8Array): Uint8Array {
-  const header = Buffer.alloc(headerBytes);
-  header[0] = kind;
-  header.writeUInt32BE(payload.length, 4);
-  return joinAndFree([header, payload]);
+  const frame = Buffer.allocUnsafe(headerBytes + payload.length);
+  frame.writeUInt32LE(kind, 0);
+  frame.writeUInt32BE(payload.length, 4);
+  frame.set(payload, headerBytes);
+  free(payload);
+  return own(frame);
 }
 
 /**

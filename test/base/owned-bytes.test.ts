@@ -81,6 +81,15 @@ describe("a gathered stream", () => {
     expect(lengths).toEqual([3, 3, 1]);
   });
 
+  test("passes a short chunk on before the next turn", async () => {
+    const stream = new PassThrough();
+    const chunks = gathered(stream);
+    await setImmediate();
+    const nextTurn = setImmediate("too late");
+    stream.write("select 1");
+    expect(String(await Promise.race([nextTurn, chunks.next().then(({ value }) => value)]))).toBe("select 1");
+  });
+
   test.each([new Error("reset"), undefined])("yields what it has, and throws after a break: %s", async (error) => {
     const stream = new PassThrough();
     const chunks = gathered(stream);

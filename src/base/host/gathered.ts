@@ -7,6 +7,8 @@ import { Wake } from "../wake.ts";
 
 /** A socket reads up to 64 KiB at a time, so a joined chunk has at most 256 KiB. */
 const gatheredBytes = 192 * 1024;
+/** Less than half a TLS record is the end of a burst, such as a query. Waiting for more would only delay it. */
+const burstBytesMin = 8 * 1024;
 
 /**
  * Reads a socket or an HTTP message from now on, as its only reader, and yields owned buffers. It joins the chunks of
@@ -30,7 +32,7 @@ export function gathered(stream: Readable): AsyncGenerator<Uint8Array, void, voi
     try {
       while (chunks.length > 0 || !stream.readableEnded) {
         if (chunks.length > 0) {
-          if (bytes < gatheredBytes) await setImmediate();
+          if (bytes >= burstBytesMin && bytes < gatheredBytes) await setImmediate();
           const joined = (chunks.length === 1 && chunks.pop()) || joinAndFree(chunks.splice(0));
           bytes = 0;
           stream.resume();
