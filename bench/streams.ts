@@ -73,7 +73,7 @@ if (has("near")) {
   await streams("", size);
   await fourAtOnce(size);
 }
-if (has("queries")) await compare("1,000 queries", forwarded("ask", 1_000), { time: { atMost: 1.5 } });
+if (has("queries")) await compare("1,000 queries", forwarded("ask", 1_000), { time: { atMost: 1.3 } });
 if (has("copies")) for (const copy of [image, move]) await copy("", size / 2);
 if (["far", "image", "move"].some(has))
   for (const { manager } of swarms) await manager.network.delay(manager.number, 50, manager.directory);
@@ -91,6 +91,8 @@ async function startSwarm({ name, program }: Version, index: number): Promise<Sw
   for (const host of [manager, worker]) {
     host.daemon.program = [...program.slice(0, 1), "--trace-gc", ...program.slice(1)];
     await host.startDaemon();
+    // The host's CLI may run the same program, and its output must stay clean.
+    host.daemon.program = program;
   }
   await manager.skep(["swarm", "init", "--advertise-addr", manager.address]);
   await joinSwarm(worker, manager, "worker");
