@@ -31,7 +31,11 @@ const roles = [
 ];
 
 const versions = versionsOf(flags.beside);
-if (flags.alone) console.log(await measureOneHost(versions, Number(flags.rounds), restMs));
+if (flags.alone) {
+  const report = await measureOneHost(versions, Number(flags.rounds), restMs);
+  console.log(report.text);
+  if (report.isMissed) process.exitCode = 1;
+}
 for (const version of flags.alone ? [] : versions) {
   const figures = await measureRounds(version);
   console.log(`${version.name}\n${align(figures.map(figureRow))}\n`);
