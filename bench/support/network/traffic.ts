@@ -33,8 +33,10 @@ type Ratio = readonly [string, string, readonly number[]];
 
 const trafficRatios: readonly Ratio[] = [
   ["overlay", "Docker's overlay", [1, 1]],
-  ["virtual address", "overlay", [0.9, 0.6]],
-  ["outbound", "outbound from a plain bridge", [0.8, 0.8]],
+  ["virtual address", "overlay", [0.9, 0.95]],
+  ["floor of a virtual address", "overlay", []],
+  ["outbound", "outbound from a plain bridge", [0.8, 0.95]],
+  ["floor of outbound", "outbound from a plain bridge", []],
   ["host port", "plain published port", []],
   ["mesh, task on the asked node", "plain published port", [0.7, 0.7]],
   ["mesh, task on another node", "plain published port", [0.5, 0.5]],
@@ -59,12 +61,15 @@ export async function measureTraffic(rounds: number): Promise<readonly Figure[]>
   const plainServer = await plainContainer(h2, "-p 7080:80 -p 7081:81");
   for (const enter of [[], server.enter, plainServer]) await serve(h2, enter);
   const vip = /"(10\.0\.1\.\d+)\/24"/.exec(await skep(h1, "service inspect server"))?.[1] ?? "";
+  const hop = await bareHop(h1, server.ip, h2.address);
   const paths = new Map<string, Path>([
     ["Docker's overlay", await dockersOverlay(others)],
     ["overlay", { from: h1, enter: client.enter, ip: server.ip, offset: 0 }],
     ["virtual address", { from: h1, enter: client.enter, ip: vip, offset: 0 }],
+    ["floor of a virtual address", { from: h1, enter: client.enter, ip: hop, offset: 0 }],
     ["outbound from a plain bridge", { from: h1, enter: plainClient, ip: h2.address, offset: 0 }],
     ["outbound", { from: h1, enter: client.enter, ip: h2.address, offset: 0 }],
+    ["floor of outbound", { from: h1, enter: client.enter, ip: hop, offset: 1000 }],
     ["host port", { from: h1, enter: [], ip: h2.address, offset: 9000 }],
     ["plain published port", { from: h1, enter: [], ip: h2.address, offset: 7000 }],
     ["mesh, task on the asked node", { from: h1, enter: [], ip: h2.address, offset: 8000 }],
@@ -136,6 +141,36 @@ async function overlayOf(hosts: Hosts, program: readonly string[]): Promise<Path
 async function serve(host: Host, enter: readonly string[]): Promise<void> {
   await host.start([...enter, process.execPath, "-e", webServer], join(host.directory, "web.log"));
   await host.start([...enter, "iperf3", "-s", "-p", "81"], join(host.directory, "iperf.log"));
+}
+
+/**
+ * The least that a balancer in a namespace of its own can cost: a task that translates addresses, and has no other
+ * rule. Its ports 80 and 81 lead to the server, and 1080 and 1081 through a link to its host to `outside`. Returns its
+ * address.
+ */
+async function bareHop(host: Host, server: string, outside: string): Promise<string> {
+  const { enter, ip, pid } = await create(host, "hop", host, []);
+  const nat = (hook: string, rule: string) =>
+    `nft 'add table hop; add chain hop ${hook} { type nat hook ${hook} priority 0; }; add rule hop ${hook} ${rule}'`;
+  const onHost = [
+    `ip link add hop0 up type veth peer name hop1 netns ${pid}`,
+    "ip address add 192.0.2.1/30 dev hop0",
+    ...["-i", "-o"].map((way) => `iptables -A FORWARD ${way} hop0 -j ACCEPT`),
+    nat("postrouting", "ip saddr 192.0.2.2 masquerade"),
+  ];
+  const inHop = [
+    "ip link set hop1 up",
+    "ip address add 192.0.2.2/30 dev hop1",
+    `ip route add ${outside} via 192.0.2.1`,
+    "echo 1 > /proc/sys/net/ipv4/ip_forward",
+    "echo 0 | tee /proc/sys/net/ipv4/conf/*/send_redirects",
+    nat("prerouting", `tcp dport 80-81 dnat to ${server}`),
+    ...[80, 81].map((port) => nat("prerouting", `tcp dport ${1000 + port} dnat to ${outside}:${port}`)),
+    nat("postrouting", "masquerade"),
+  ];
+  await host.exec(["sh", "-ec", onHost.join("\n")]);
+  await host.exec([...enter, "sh", "-ec", inHop.join("\n")]);
+  return ip;
 }
 
 /** A container on the engine's default bridge. Returns the words that enter its network. */
@@ -236,7 +271,8 @@ async function inspected(host: Host, id: string) {
     readonly NetworkSettings: { readonly Networks: Readonly<Record<string, { readonly IPAddress: string }>> };
   };
   const ip = Object.values(NetworkSettings.Networks)[0]?.IPAddress ?? "";
-  return { enter: ["nsenter", `--target=${State.Pid}`, "--net"], ip, startedMs: Date.parse(State.StartedAt) };
+  const pid = State.Pid;
+  return { enter: ["nsenter", `--target=${pid}`, "--net"], ip, pid, startedMs: Date.parse(State.StartedAt) };
 }
 
 async function skep(host: Host, line: string): Promise<string> {
