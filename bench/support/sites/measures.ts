@@ -25,14 +25,14 @@ const rateRows = [
   { row: "HTTP/2 GET behind an allowlist", method: "GET", kind: "allowlist", atLeast: 1.3 },
   { row: "HTTP/1.1 GET", method: "GET", isHttp1: true, kind: "app", atLeast: 1 },
   { row: "HTTP/2 GET with compression", method: "GET", kind: "gzip", atLeast: 1 },
-  { row: "HTTP/2 POST", method: "POST", kind: "app", atLeast: 0.75 },
+  { row: "HTTP/2 POST", method: "POST", kind: "app", atLeast: 1 },
 ] as const;
 
 const titleOf = ({ name, build }: Side): string => (build ? `${name} (${build.version})` : name);
 
 export async function rates({ sides, visitor }: Setting, { rounds, seconds }: Sizes): Promise<readonly Figure[]> {
   const rows = rateRows.map((row) => {
-    const proxies = sides.filter(({ kind }) => kind === row.kind);
+    const proxies = sides.filter(({ kind }) => kind === row.kind || (kind === "floor" && row.method === "POST"));
     return { ...row, results: proxies.map((side) => ({ side, perSecond: [] as number[], cpu: [] as number[] })) };
   });
   // Node compiles each task's code during its first requests.

@@ -13,9 +13,11 @@ import type { Version } from "../side.ts";
 
 export const siteName = "app.sites.test";
 export const ports = { Skep: 443, Traefik: 8443, Caddy: 9443 };
+const firstFloorPort = 7443;
 
-/** `nginx` is the only kind of site with another server, which can be reloaded. */
-export type Kind = "app" | "gzip" | "allowlist" | "logged" | "nginx";
+/** `nginx` is the only kind of site with another server, which can be reloaded. See `startFloor` for `floor`. */
+export type Kind = "app" | "gzip" | "allowlist" | "logged" | "nginx" | "floor";
+type SkepKind = Exclude<Kind, "floor">;
 const commonKinds = ["app", "gzip", "allowlist"] as const;
 
 /** A `haproxy` program. */
@@ -127,6 +129,8 @@ export async function setUp(hosts: Hosts, versions: readonly Version[], builds: 
   const peerHost = hosts.host(pairs.length + 1);
   const ours = pairs.map((pair, at) => startSkep(hosts.host(at + 1), pair, bundle));
   const sides = (await Promise.all([...ours, startPeers(peerHost, bundle)])).flat();
+  for (const [at, build] of builds.entries())
+    sides.push(await startFloor(peerHost, build, firstFloorPort + at, bundle));
   // wrk and h2load take the name for TLS from their URL.
   const names = join(visitor.directory, "hosts");
   writeFileSync(names, sides.map((side) => `${side.host.address} ${new URL(side.url).hostname}\n`).join(""));
@@ -138,7 +142,7 @@ export async function setUp(hosts: Hosts, versions: readonly Version[], builds: 
 interface Pair {
   readonly version: Version;
   readonly build: Build;
-  readonly kinds: readonly Kind[];
+  readonly kinds: readonly SkepKind[];
 }
 
 /** Makes the host a swarm with one service for each kind of site. */
@@ -158,7 +162,7 @@ async function startSkep(host: Host, { version, build, kinds }: Pair, bundle: st
     allowlist: [`--label=skep.http.allow=${allowed}`, ...app],
     nginx: [`--config=source=nginx,target=${nginxPath}`, nginx.name],
   };
-  const start = async (kind: Kind): Promise<Side> => {
+  const start = async (kind: SkepKind): Promise<Side> => {
     const site = `${kind}-${host.number}.sites.test`;
     const routes = host.number === 1 && kind === "app" ? `${site}:80,${siteName}:80` : `${site}:80`;
     const labels = [`skep.http=${routes}`, "skep.http.certificate=tls", `skep.http.log=${kind === "logged"}`];
@@ -200,4 +204,25 @@ async function startPeers(host: Host, bundle: string): Promise<readonly Side[]> 
     start("Caddy", true, { "/Caddyfile": loggingCaddy }, ["caddy"]),
   ]);
   return started.flat();
+}
+
+/**
+ * The least that a new connection for each request can cost: HAProxy without any rule or balancer, in front of the
+ * peers' application.
+ */
+async function startFloor(host: Host, build: Build, port: number, bundle: string): Promise<Side> {
+  const inspect = ["inspect", "-f", "{{.NetworkSettings.Networks.web.IPAddress}}", "app"];
+  const ip = (await host.docker(inspect, { to: "engine" })).stdout.trim();
+  const path = join(host.directory, `floor-${port}`);
+  const proxy = [
+    "mode http",
+    "option http-server-close",
+    "http-reuse never",
+    `bind :${port} ssl crt ${path}.pem alpn h2,http/1.1`,
+    `server app ${ip}:80`,
+  ];
+  writeFileSync(`${path}.pem`, bundle);
+  writeFileSync(`${path}.cfg`, ["global", "maxconn 500", "listen app", ...proxy, ""].join("\n"));
+  await host.start([build.path, "-f", `${path}.cfg`], `${path}.log`);
+  return { name: "floor: plain HAProxy", kind: "floor", build, host, url: `https://app.sites.test:${port}/` };
 }
