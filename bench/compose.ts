@@ -1,6 +1,6 @@
 // Everyday commands on a project of six services, beside Docker Compose. Each side has one host, and they take turns.
 //   npm run bench -- compose [--rounds 5] [--only commands,trips] [--steps restart,ps] [--beside COMMIT]
-//   npm run bench -- compose --only growth [--rounds 5] [--steps status,plan,running,project] [--beside COMMIT]
+//   npm run bench -- compose --only growth [--rounds 5] [--steps status,plan,running,neighbour,project] [--beside COMMIT]
 // `growth` compares the leader's CPU time in a small and a large swarm instead (support/growth.ts).
 // A commit without `skep compose` runs the equivalent commands for stacks and services.
 // The checkout runs its deploys a second time with `--wait-monitor 0`. In those rows, the other sides have no such flag.

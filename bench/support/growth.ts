@@ -27,8 +27,6 @@ interface Command {
   /** The services in its Compose file, given the size. */
   readonly services?: (size: number) => number;
   readonly variable?: string;
-  /** It changes the swarm, so it runs once. */
-  readonly isChange?: boolean;
   readonly growthMax?: number;
   readonly msMax?: number;
 }
@@ -37,6 +35,7 @@ interface Case {
   readonly sizes: readonly [number, number];
   /** The replicas of each service that exists before the commands. Absent: only one runs, so the node has the image. */
   readonly replicas?: number;
+  /** A round runs them in this order, and leaves the services as they were before it. */
   readonly commands: readonly Command[];
 }
 
@@ -51,17 +50,25 @@ const cases: Readonly<Record<string, Case>> = {
     commands: [
       { line: "system status" },
       { line: "service explain stack0_s0" },
-      { line: "node update --availability drain --plan m1" },
-      { line: up, services: () => 3, isChange: true },
-      { line: "compose down", services: () => 3, isChange: true },
+      { line: "node update --availability drain --plan m1", growthMax: 10 },
+    ],
+  },
+  neighbour: {
+    sizes: [50, 500],
+    replicas: 1,
+    commands: [
+      { line: up, services: () => 3, growthMax: 1.5 },
+      { line: "compose down", services: () => 3, growthMax: 1.5 },
     ],
   },
   project: {
     sizes: [30, 300],
     commands: [
-      { line: up, services: (size) => size, isChange: true },
+      { line: up, services: (size) => size, growthMax: 12 },
       { line: dryUp, services: (size) => size, variable: "changed" },
-      { line: "compose down", services: (size) => size, isChange: true },
+      { line: up, services: (size) => size, variable: "changed" },
+      { line: "stack rollback --yes shop" },
+      { line: "compose down", services: (size) => size },
     ],
   },
 };
@@ -103,34 +110,31 @@ async function costsOf({ program }: Version, { sizes, replicas, commands }: Case
   try {
     await manager.http.ok("POST", "/swarm/init", { body: { ListenAddr: manager.addr, AdvertiseAddr: manager.addr } });
     await fill(manager, replicas === undefined ? 1 : size, replicas ?? 1);
-    // The watch takes CPU time too, so it counts against the large swarm.
-    const isWatched = size === sizes[1];
-    if (isWatched) manager.watchLag();
-    const costs: Cost[] = [];
-    for (const { line, services, variable = "", isChange } of commands) {
+    const costOf = async ({ line, services, variable = "" }: Command, isWatched: boolean): Promise<Cost> => {
       if (services) writeFileSync(join(cwd, "compose.yaml"), composeFile(services(size), variable));
+      await delay(pauseMs);
       const sinceMs = Date.now();
-      const ms: number[] = [];
-      while (ms.length < (isChange ? 1 : rounds)) {
-        await delay(pauseMs);
-        const beforeMs = cpuMsOf(manager.pid);
-        await promisify(execFile)(node, [...own, ...line.split(" ")], {
-          cwd,
-          env,
-          timeout: commandMs,
-          maxBuffer: 2 ** 28,
-        }).then(
-          () => ms.push(cpuMsOf(manager.pid) - beforeMs),
-          ({ stderr }) => {
-            console.log(`${line} failed with ${size} services: ${String(stderr).trim().slice(-300)}`);
-            ms.push(Number.NaN);
-          },
-        );
-      }
+      const beforeMs = cpuMsOf(manager.pid);
+      const options = { cwd, env, timeout: commandMs, maxBuffer: 2 ** 28 };
+      const ms = await promisify(execFile)(node, [...own, ...line.split(" ")], options).then(
+        () => cpuMsOf(manager.pid) - beforeMs,
+        ({ stderr }) => {
+          console.log(`${line} failed with ${size} services: ${String(stderr).trim().slice(-300)}`);
+          return Number.NaN;
+        },
+      );
       await delay(lagLineMs);
-      costs.push({ ms: median(ms), stallMs: isWatched ? manager.lagSince(sinceMs).itsOwn : 0 });
-    }
-    return costs;
+      return { ms, stallMs: isWatched ? manager.lagSince(sinceMs).itsOwn : 0 };
+    };
+    const round = (isWatched: boolean) => Array.fromAsync(commands, (each) => costOf(each, isWatched));
+    const timed = await Array.fromAsync({ length: rounds }, () => round(false));
+    // The watch for stalls takes CPU time too, so it gets a round of its own.
+    manager.watchLag();
+    const watched = size === sizes[1] ? await round(true) : [];
+    return commands.map((_, at) => ({
+      ms: median(timed.map((costs) => costs[at]?.ms ?? Number.NaN)),
+      stallMs: watched[at]?.stallMs ?? 0,
+    }));
   } finally {
     await manager.end();
   }
@@ -159,12 +163,16 @@ async function fill({ http }: LoopbackManager, size: number, Replicas: number): 
   await eventually(allRun, { what: "all tasks run", withinMs: commandMs, everyMs: 2_000 });
 }
 
-/** Each service has a volume. The embedded engine has no networks. */
+/**
+ * Each service has a volume. The embedded engine has no networks. With `init`, a task stops at once, so the figure for
+ * `down` does not include ten seconds of the leader's background work.
+ */
 function composeFile(count: number, variable: string): string {
   const names = Array.from({ length: count }, (_, at) => `s${at}`);
   const service = (name: string) => ({
     image,
     command,
+    init: true,
     environment: { VARIABLE: variable },
     volumes: [`${name}:/data`],
     network_mode: "none",
