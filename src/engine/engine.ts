@@ -439,8 +439,8 @@ export interface Engine {
   attach?(config: ExecConfig, start: () => Promise<void> | undefined, signal: AbortSignal): Promise<ExecProcess>;
   /** The names of the volumes that have all these labels ("" = any value). */
   volumes(labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<readonly string[]>;
-  /** All volumes, or only the volume with this name, each with the containers that mount it. */
-  describeVolumes(signal: AbortSignal, name?: string): Promise<readonly EngineVolume[]>;
+  /** All volumes, or only those with these names, each with the containers that mount it. */
+  describeVolumes(signal: AbortSignal, names?: string | readonly string[]): Promise<readonly EngineVolume[]>;
   /** Makes a volume of the local driver. An existing volume stays as it is. */
   createVolume(name: string, labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<void>;
   /** A missing volume is no error. FailedPrecondition while a container uses the volume. */

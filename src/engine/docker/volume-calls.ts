@@ -9,6 +9,9 @@ import { items, object, parseListing, text } from "./json.ts";
 import { unprotectVolume } from "./volume-protection.ts";
 import { parseVolumes } from "./volumes.ts";
 
+/** More names in a filter could make the URL too long. */
+const filteredNamesMax = 100;
+
 export async function listVolumes(
   api: EngineApi,
   labels: Readonly<Record<string, string>>,
@@ -24,13 +27,17 @@ export async function listVolumes(
 export async function describeVolumes(
   api: EngineApi,
   signal: AbortSignal,
-  name?: string,
+  names?: string | readonly string[],
 ): Promise<readonly EngineVolume[]> {
-  if (name !== undefined) return describeVolume(api, name, signal);
+  if (typeof names === "string") return describeVolume(api, names, signal);
   const request = { what: "list volumes", signal, boundMs: bounds.workMs };
   const volumes = await api.send("GET", "/volumes", request);
-  const containers = await api.send("GET", "/containers/json", { ...request, query: { all: "1" } });
-  return parseVolumes(parseListing(volumes.body, request.what), parseListing(containers.body, request.what));
+  const isFiltered = names !== undefined && names.length <= filteredNamesMax;
+  const query = { all: "1", ...(isFiltered && { filters: JSON.stringify({ volume: names }) }) };
+  const containers = await api.send("GET", "/containers/json", { ...request, query });
+  const all = parseVolumes(parseListing(volumes.body, request.what), parseListing(containers.body, request.what));
+  const wanted = names && new Set(names);
+  return all.filter(({ name }) => wanted?.has(name) ?? true);
 }
 
 async function describeVolume(api: EngineApi, name: string, signal: AbortSignal): Promise<readonly EngineVolume[]> {

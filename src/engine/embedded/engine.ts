@@ -243,9 +243,9 @@ export class EmbeddedEngine implements Engine {
     return volumes.filter((volume) => matchesLabels(volume.labels, labels)).map(({ name }) => name);
   }
 
-  async describeVolumes(signal: AbortSignal, name?: string): Promise<readonly EngineVolume[]> {
+  async describeVolumes(signal: AbortSignal, names?: string | readonly string[]): Promise<readonly EngineVolume[]> {
     await this.#process.enter(signal);
-    return this.namedVolumes.describe(this.#containerTable.containers, name);
+    return this.namedVolumes.describe(this.#containerTable.containers, names);
   }
 
   async createVolume(name: string, labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<void> {

@@ -39,10 +39,13 @@ export class NamedVolumes {
     return this.#volumes.get(name);
   }
 
-  /** All volumes, or only the one with that name. */
-  describe(containers: readonly EmbeddedContainer[], name?: string): readonly EngineVolume[] {
-    const users = usersByVolume(containers);
-    const volumes = name === undefined ? [...this.#volumes.values()] : [this.#volumes.get(name) ?? []].flat();
+  /** All volumes, or only those with these names. */
+  describe(containers: readonly EmbeddedContainer[], names?: string | readonly string[]): readonly EngineVolume[] {
+    const users = usersByVolume(containers, names === undefined ? undefined : new Set([names].flat()));
+    const volumes =
+      names === undefined
+        ? [...this.#volumes.values()]
+        : [names].flat().flatMap((name) => this.#volumes.get(name) ?? []);
     return volumes.map((volume) => ({
       ...volume,
       containers: [...(users.get(volume.name) ?? [])].map(containerSummary),
@@ -57,10 +60,14 @@ export class NamedVolumes {
   }
 }
 
-function usersByVolume(containers: readonly EmbeddedContainer[]): ReadonlyMap<string, ReadonlySet<EmbeddedContainer>> {
+function usersByVolume(
+  containers: readonly EmbeddedContainer[],
+  only?: ReadonlySet<string>,
+): ReadonlyMap<string, ReadonlySet<EmbeddedContainer>> {
   const users = new Map<string, Set<EmbeddedContainer>>();
   for (const container of containers)
-    for (const { Source = "" } of namedMounts(container.config)) users.getOrInsert(Source, new Set()).add(container);
+    for (const { Source = "" } of namedMounts(container.config))
+      if (only?.has(Source) ?? true) users.getOrInsert(Source, new Set()).add(container);
   return users;
 }
 

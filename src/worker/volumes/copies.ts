@@ -166,9 +166,10 @@ async function findVolumes(
   if (names.length > 0 && names.every(isBindDirectory)) return engine.ping(signal).then(() => []);
   const written = searchesWrites ? await anonymous?.searchWrites(names) : undefined;
   const wanted = new Set(names);
-  const isWanted = ({ name }: EngineVolume): boolean =>
-    wanted.size > 0 ? wanted.has(name) : !anonymousVolumeName.test(name);
-  const volumes = (await engine.describeVolumes(signal)).filter(isWanted);
+  const volumes =
+    wanted.size > 0
+      ? await engine.describeVolumes(signal, [...wanted])
+      : (await engine.describeVolumes(signal)).filter(({ name }) => !anonymousVolumeName.test(name));
   const found: VolumeCopy[] = [];
   for (const volume of volumes) {
     // A volume with the option `o=bind` is only a name for a directory, which may be on a network file system.

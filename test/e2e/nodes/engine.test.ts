@@ -68,6 +68,8 @@ if (why) {
         VolumesDeleted: ["released"],
       });
       expect(await engine.describeVolumes(signal)).toMatchObject([{ name: "kept", containers: [] }]);
+      expect(await engine.describeVolumes(signal, ["kept", "removed"])).toMatchObject([{ name: "kept" }]);
+      expect(await engine.describeVolumes(signal, ["kep"])).toEqual([]);
       expect(await engine.imageStore?.list(signal)).not.toEqual([]);
       await engine.protectVolumes("node", [], signal);
     });
