@@ -114,7 +114,7 @@ export function servicesBy(
   keys: string | readonly string[],
 ): readonly Service[] {
   const services = new Map<string, Service>();
-  for (const key of new Set([keys].flat()))
+  for (const key of typeof keys === "string" ? [keys] : new Set(keys))
     for (const { serviceId, number } of view.table("revision").by(index, key)) {
       const service = view.table("service").get(serviceId);
       if (service?.revision === number) services.set(serviceId, service);

@@ -43,12 +43,12 @@ export function groupMembersOf(view: View, serviceId: string): readonly GroupMem
 
 /** The members that belong to the service's own pod. */
 export function podMembersOf(view: View, serviceId: string): readonly GroupMember[] {
-  const rootId = rootOf(view, serviceId)?.id ?? "";
-  return membersIn(podOf(view, rootId), rootId, serviceId);
+  const root = rootOf(view, serviceId);
+  return root ? membersIn(podOf(view, root), root.id, serviceId) : [];
 }
 
 /** All services of the group, with each `service run` that has joined it. The members get the same array. */
-export function groupServicesOf(view: View, serviceId: string): readonly { readonly service: Service }[] {
+export function groupServicesOf(view: View, serviceId: string): readonly Omit<GroupMember, "isInPod">[] {
   return groupOf(view, serviceId).pods;
 }
 
@@ -79,7 +79,7 @@ function groupOf(view: View, serviceId: string): { readonly rootId: string; read
   const root = rootOf(view, serviceId);
   if (root === undefined) return { rootId: "", pods: [] };
   const key = groupKeyOf(specOf(view, root));
-  return { rootId: root.id, pods: key === "" ? podOf(view, root.id) : podsWithKey(view, key) };
+  return { rootId: root.id, pods: key === "" ? podOf(view, root) : podsWithKey(view, key) };
 }
 
 /** The owner at the top of the service's pod. That is the service itself, unless it is a sidecar. */
@@ -88,14 +88,16 @@ function rootOf(view: View, serviceId: string): Service | undefined {
   return self && (ownersOf(view, specOf(view, self)).at(-1) ?? self);
 }
 
-const podsWithKey = derived((view, key) => servicesBy(view, "group", key).flatMap(({ id }) => podOf(view, id)));
+const podsWithKey = derived((view, key) => servicesBy(view, "group", key).flatMap((root) => podOf(view, root)));
 
-function podOf(view: View, rootId: string): readonly InPod[] {
-  const root = view.table("service").get(rootId);
-  const pod = new Map(root ? [[rootId, root]] : []);
-  for (const each of pod.values())
-    for (const sidecar of sidecarsOf(view, specOf(view, each))) pod.set(sidecar.id, sidecar);
-  return [...pod.values()].map((service) => ({ service, spec: specOf(view, service), rootId }));
+function podOf(view: View, root: Service): readonly InPod[] {
+  const member = (service: Service): InPod => ({ service, spec: specOf(view, service), rootId: root.id });
+  const pod = [member(root)];
+  // The loop also visits the members that it adds.
+  for (const { spec } of pod)
+    for (const sidecar of sidecarsOf(view, spec))
+      if (!pod.some(({ service }) => service.id === sidecar.id)) pod.push(member(sidecar));
+  return pod;
 }
 
 function membersIn(pods: readonly InPod[], ownRootId: string, serviceId: string): readonly GroupMember[] {

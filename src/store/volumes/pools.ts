@@ -111,8 +111,9 @@ function poolOfService(view: View, service: Service): string | undefined {
 
 /** Those among the service and the other members of its placement group that have the label. */
 function labelledWith(view: View, service: Service, hasLabel: (spec: ServiceSpec) => boolean): readonly Service[] {
-  const members = isGrouped(view, specOf(view, service)) ? groupServicesOf(view, service.id) : [{ service }];
-  return members.map((each) => each.service).filter((each) => hasLabel(specOf(view, each)));
+  const spec = specOf(view, service);
+  const members = isGrouped(view, spec) ? groupServicesOf(view, service.id) : [{ service, spec }];
+  return members.filter((each) => hasLabel(each.spec)).map((each) => each.service);
 }
 
 /** Whether any deploy may take a restore point. */
