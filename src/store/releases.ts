@@ -4,7 +4,7 @@ import { millis, truncate } from "../base/index.ts";
 import type { Revision } from "../gen/skep/v1/objects.ts";
 import type { Release } from "../gen/skep/v1/releases.ts";
 import { stackIn, stackOf } from "../model/index.ts";
-import { specOf } from "./joins.ts";
+import { servicesBy } from "./joins.ts";
 import { type Happening, journalMessageMax } from "./journal.ts";
 import { previewsIn } from "./previews.ts";
 import type { View } from "./view.ts";
@@ -35,13 +35,15 @@ export function isReleased(view: View, { serviceId, number, spec }: Revision): b
 }
 
 /** A stack exists while it has a service, a network or a lock, or is a preview. */
-export function existingStacks(view: View): ReadonlySet<string | undefined> {
-  return new Set([
-    ...[...view.table("service").all()].map((service) => stackOf(specOf(view, service))),
+export function existingStacks(view: View): { has(stack: string): boolean } {
+  const others = new Set([
     ...[...view.table("network").all()].map(({ labels, removedAt }) => (removedAt ? undefined : stackIn(labels))),
     ...[...view.table("stackLock").all()].map(({ id }) => id),
     ...previewsIn(view).map(([name]) => name),
   ]);
+  const known = new Map<string, boolean>();
+  const exists = (stack: string): boolean => others.has(stack) || servicesBy(view, "stack", stack).length > 0;
+  return { has: (stack) => known.getOrInsertComputed(stack, exists) };
 }
 
 /** The entry of a release in its present state. It has what users want to know once the release's row is gone. */
