@@ -207,6 +207,6 @@ export { isProjectPath, type MountedPath, mountedPathsOf, mountsOneFile, type Pa
 export * from "./volumes/pools.ts";
 export { isBeingErased, leaseCovers, managerCount, standbyOf, standbySpecsOf, withNodes } from "./volumes/standbys.ts";
 export * from "./volumes/trees.ts";
-export { possibleUsersOf } from "./volumes/users.ts";
+export { possibleDataOf, possibleUsersOf } from "./volumes/users.ts";
 export * from "./volumes/write-conflicts.ts";
 export type { Batch, Reader, RowChange } from "./watch.ts";

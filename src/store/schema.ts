@@ -137,9 +137,9 @@ export interface Indexes {
   /**
    * `home`: a node's id. `move`: the id of a move that is under way. `service`: the name of its service, and of each
    * service with anonymous volumes below it. `path`: see index-keys.ts. `switching`: the home, during that phase of a move.
-   * `pool`: `any`, for each row that has one.
+   * `pool`: `any`, for each row that has one. `keptFrom`: each anonymous volume whose files it has yet to take over.
    */
-  volume: "home" | "move" | "keeper" | "protected" | "service" | "path" | "switching" | "pruned" | "pool";
+  volume: "home" | "move" | "keeper" | "keptFrom" | "protected" | "service" | "path" | "switching" | "pruned" | "pool";
   backup: never;
   journal: never;
   audit: never;
@@ -238,6 +238,7 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
     switching: byField(({ home, move }) => (move?.phase === MovePhase.SWITCHING ? home : "")),
     pool: byField(({ pool }) => (pool ? "any" : "")),
     keeper: byField((volume) => volume.keptAt?.service ?? ""),
+    keptFrom: { key: ({ keptAt }) => keptAt?.from ?? "", same: (a, b) => a.keptAt === b.keptAt },
     pruned: byField(({ keptAt }) => (keptAt?.prunedImage === undefined ? "" : keptAt.stack)),
     service: {
       key: ({ service, anonymous }) => [service, ...anonymous.map((each) => each.service)],

@@ -4,11 +4,13 @@
 import { afterEach, beforeAll, describe, expect, test } from "vitest";
 import { wallTime } from "../../src/base/index.ts";
 import { type Task, TaskState } from "../../src/gen/skep/v1/objects.ts";
-import { NodeAvailability } from "../../src/gen/skep/v1/specs.ts";
+import { MountType, NodeAvailability } from "../../src/gen/skep/v1/specs.ts";
+import { Volume } from "../../src/gen/skep/v1/volume.ts";
 import { Allocator } from "../../src/manager/allocator/index.ts";
 import { Dispatcher } from "../../src/manager/dispatcher/index.ts";
 import { Enforcer, Orchestrator, Reaper } from "../../src/manager/orchestrator/index.ts";
-import { newTask } from "../../src/model/index.ts";
+import { Mover } from "../../src/manager/volumes/mover/mover.ts";
+import { newTask, optionalCopy } from "../../src/model/index.ts";
 import { Scheduler } from "../../src/scheduler/index.ts";
 import type { Transaction } from "../../src/store/index.ts";
 import { aCluster, aNode, aService, aTask, type MemoryStore, memoryStore, putService } from "../support/memory.ts";
@@ -143,6 +145,42 @@ describe.each(Object.keys(loops))("the %s", (name) => {
     }
     for (const { name: event, mostReads } of events) expect.soft(read[event], event).toBeLessThanOrEqual(mostReads);
   });
+});
+
+test.each([
+  ["scheduler", (modules: MemoryStore) => new Scheduler(modules)],
+  ["mover", (modules: MemoryStore) => new Mover(modules as never)],
+])("the %s reads no other volumes when a service with a volume comes and goes", async (_, loopOf) => {
+  const add = (tx: Transaction, id: string): void => {
+    const mounts = [{ type: MountType.VOLUME, source: id, target: "/data" }];
+    putService(tx, aService({ id, replicas: 0, spec: { task: { container: { image: "app", mounts } } } }));
+    tx.put("volume", Volume.fromPartial({ id, home: "home", service: id, slot: 1, copy: optionalCopy }));
+  };
+  const readsAmong = async (others: number): Promise<number> => {
+    const own = memoryStore();
+    const change = async (write: (tx: Transaction) => void): Promise<void> => {
+      await own.writer.update(write);
+      await own.clock.advance(eventMs);
+    };
+    const life = new AbortController();
+    const over = loopOf(own)
+      .run(life.signal)
+      .catch(() => undefined);
+    await change((tx) => {
+      tx.put("cluster", aCluster());
+      tx.put("node", aNode({ id: "home" }));
+      for (let at = 0; at < others; at += 1) add(tx, `other-${at}`);
+    });
+    await own.clock.advance(2 * eventMs);
+    const read = await countReads(own.store, async () => {
+      await change((tx) => add(tx, "db"));
+      await change((tx) => tx.delete("service", "db"));
+    });
+    life.abort(new Error("the test is over"));
+    await over;
+    return read;
+  };
+  expect(await readsAmong(50)).toBe(await readsAmong(5));
 });
 
 test("the check detects a loop that reads every row", async () => {

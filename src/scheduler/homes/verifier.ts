@@ -19,7 +19,8 @@
 // 4. The second response has the volume's mark. The row now requires it, so a later loss is noticed.
 
 import { millis, type Timer, wallTime } from "../../base/index.ts";
-import { type Node, NodeState, type Task, TaskState } from "../../gen/skep/v1/objects.ts";
+import { type Node, NodeState, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.ts";
+import type { ServiceSpec } from "../../gen/skep/v1/specs.ts";
 import { MovePhase, type Volume } from "../../gen/skep/v1/volume.ts";
 import {
   deepEqual,
@@ -40,6 +41,7 @@ import {
 import {
   boundVolumesOf,
   nodeNameById,
+  possibleDataOf,
   type RowChange,
   revisionId,
   syncsOneFile,
@@ -50,7 +52,7 @@ import { DiskStamps } from "./disk-stamps.ts";
 import { Inventory } from "./inventory.ts";
 import type { LocatorModules } from "./locator.ts";
 import { type DataWarning, putRow } from "./record.ts";
-import { isOutOfReach, namedIn, verifiedCopy, withHomeResponse, withOlderCopy } from "./verify.ts";
+import { isNamedByService, isOutOfReach, verifiedCopy, withHomeResponse, withOlderCopy } from "./verify.ts";
 
 /** Rows with an open question are asked this often. */
 const tickMs = 10_000;
@@ -99,7 +101,9 @@ export class Verifier {
   readonly #retries = new Map<string, Timer>();
   readonly #stamps = new DiskStamps();
   readonly #inventory: Inventory;
-  #mustReview = false;
+  /** The rows that a service has begun or ceased to name. */
+  readonly #toReview = new Set<string>();
+  #mustReviewAll = false;
   #auditedMs = 0;
   #timer: Timer | undefined;
   #isStopped = false;
@@ -111,7 +115,8 @@ export class Verifier {
 
   get hasWork(): boolean {
     return (
-      this.#mustReview ||
+      this.#mustReviewAll ||
+      this.#toReview.size > 0 ||
       this.#due.size > 0 ||
       this.#answered.length > 0 ||
       this.#stamps.hasWork ||
@@ -157,19 +162,16 @@ export class Verifier {
     else if (this.#modules.store.table("volume").size === 0) return;
     else if (change.table === "task" && change.row) this.#noteTask(change.row, change.previous);
     else if (change.table === "node") this.#noteNode(change.id, change.row, change.previous);
-    else if (change.table === "service" && change.row?.revision !== change.previous?.revision) {
-      const mountsOf = (revision = 0) =>
-        this.#modules.store.table("revision").get(revisionId(change.id, revision))?.spec?.task?.container?.mounts;
-      const before = change.previous ? mountsOf(change.previous.revision) : [];
-      this.#mustReview ||= !change.row || !deepEqual(before, mountsOf(change.row.revision));
-    }
+    else if (change.table === "service") this.#noteService(change.id, change.row, change.previous);
+    // `#noteService` cannot read the spec of a revision that was deleted with its service.
+    else if (change.table === "revision" && !change.row) this.#noteMounts(change.previous?.spec);
   }
 
   /** Writes a bounded number of answers, and sends the questions that are due. */
   async step(): Promise<void> {
     const { store, writer, clock, onUpdate, warn } = this.#modules;
     if (this.#stamps.hasWork) return writer.update(this.#stamps.takeWrite());
-    if (this.#mustReview) this.#review();
+    this.#review();
     this.#ask();
     if (this.#inventory.hasWork && this.#answered.length === 0) return this.#inventory.step();
     const answered = this.#answered.splice(0, batchMax);
@@ -177,10 +179,9 @@ export class Verifier {
     const written = new Map<string, Volume | undefined>();
     const warnings = await writer.update((tx) => {
       written.clear();
-      const isNamed = namedIn(tx);
       return answered.flatMap((each) => {
         if (tx.table("volume").get(each.row.id) !== each.row || this.#isFromBeforeUse(each)) return [];
-        const found = this.#write(tx, each, isNamed);
+        const found = this.#write(tx, each);
         if (each.nodeId === each.row.home) written.set(each.row.id, tx.table("volume").get(each.row.id));
         return found;
       });
@@ -247,6 +248,21 @@ export class Verifier {
     }
   }
 
+  #noteService(id: string, row: Service | undefined, previous: Service | undefined): void {
+    if (row?.revision === previous?.revision) return;
+    const revisions = this.#modules.store.table("revision");
+    const [before, after] = [previous, row].map((each) => each && revisions.get(revisionId(id, each.revision))?.spec);
+    if (before && after && deepEqual(before.task?.container?.mounts, after.task?.container?.mounts)) return;
+    this.#noteMounts(before);
+    this.#noteMounts(after);
+  }
+
+  #noteMounts(spec: ServiceSpec | undefined): void {
+    const ids = spec ? possibleDataOf(this.#modules.store, spec) : [];
+    if (ids === undefined) this.#mustReviewAll = true;
+    else for (const id of ids) this.#toReview.add(id);
+  }
+
   #noteNode(id: string, node: Node | undefined, previous: Node | undefined): void {
     // A user chooses a refused host by shutting the other one down, and the refused host may be the original.
     if (node?.status?.state === NodeState.DOWN && node.status.duplicate) this.#stamps.waive(id);
@@ -261,10 +277,12 @@ export class Verifier {
   /** A volume that no service names may be removed. So its home is asked when the last service leaves, or one comes. */
   #review(): void {
     const { store } = this.#modules;
-    const isNamed = namedIn(store);
-    this.#mustReview = false;
+    const table = store.table("volume");
+    const rows = this.#mustReviewAll ? table.all() : [...this.#toReview].flatMap((id) => table.get(id) ?? []);
+    this.#mustReviewAll = false;
+    this.#toReview.clear();
     // Data that a service names should be required, and other data should allow an empty start. Ask where they differ.
-    for (const row of store.table("volume").all()) if (isNamed(row) === mayStartEmpty(row)) this.#due.add(row.id);
+    for (const row of rows) if (isNamedByService(store, row) === mayStartEmpty(row)) this.#due.add(row.id);
   }
 
   #ask(): void {
@@ -325,11 +343,7 @@ export class Verifier {
    * Stores one response. Silence changes nothing, and neither does a home whose engine keeps no volumes across
    * restarts.
    */
-  #write(
-    tx: Transaction,
-    { row, nodeId, answer, wasUsed }: Answered,
-    isNamed: (row: Volume) => boolean,
-  ): readonly DataWarning[] {
+  #write(tx: Transaction, { row, nodeId, answer, wasUsed }: Answered): readonly DataWarning[] {
     if (answer?.copies === undefined) return [];
     const nowMs = this.#modules.clock.now();
     const copy = answer.copies.find(({ name }) => name === row.id);
@@ -342,7 +356,7 @@ export class Verifier {
       return [];
     }
     const isRemoved = answer.removedMarks?.includes(row.copy?.mark ?? "") ?? false;
-    const next = { ...row, copy: verifiedCopy(tx, row, { copy, isRemoved, wasUsed }, isNamed(row)) };
+    const next = { ...row, copy: verifiedCopy(tx, row, { copy, isRemoved, wasUsed }, isNamedByService(tx, row)) };
     return putRow(tx, withHomeResponse(tx, next), wallTime(nowMs));
   }
 

@@ -4,14 +4,13 @@
 
 import { listSome, millis, wallTime } from "../../base/index.ts";
 import type { VolumeCopy } from "../../gen/skep/v1/copies.ts";
-import { NodeState, TaskState } from "../../gen/skep/v1/objects.ts";
+import { NodeState, type Service, TaskState } from "../../gen/skep/v1/objects.ts";
 import { type HomeCopy, HomeCopyState, type Volume } from "../../gen/skep/v1/volume.ts";
 import {
   copiesOf,
   copyTransitions,
   dataName,
   examinedSinceMs,
-  hasLocalMounts,
   isBindDirectory,
   isBlankDirectory,
   isCopyLost,
@@ -24,7 +23,7 @@ import {
   stateOf,
   withSuspects,
 } from "../../model/index.ts";
-import { boundVolumesOf, nameKey, nodeNameById, specOf, type View } from "../../store/index.ts";
+import { boundVolumesOf, nameKey, nodeNameById, possibleUsersOf, specOf, type View } from "../../store/index.ts";
 import type { RowUpdate } from "./record.ts";
 import { isNewerNamesake } from "./rejoin.ts";
 
@@ -88,23 +87,13 @@ function isAboutToCreate(view: View, row: Volume): boolean {
   );
 }
 
-/** Tells whether a service names a row's data, also for a slot that it has no task in. It reads the services once. */
-export function namedIn(view: View): (row: Volume) => boolean {
-  const bySlot = new Map<number, ReadonlySet<string>>();
-  const byService = new Map<string, readonly string[]>();
-  const idsOf = (services: Iterable<Parameters<typeof specOf>[1]>, slot: number): readonly string[] =>
-    [...services].flatMap((service) => {
-      const spec = specOf(view, service);
-      return hasLocalMounts(spec) ? localDataOf(spec, service.id, slot).map(({ id }) => id) : [];
-    });
-  return (row) => {
-    const slot = Math.max(1, row.slot);
-    const ownIds = () => idsOf(view.table("service").by("name", nameKey(row.service)), slot);
-    if (byService.getOrInsertComputed(`${slot} ${row.service}`, ownIds).includes(row.id)) return true;
-    const ids = bySlot.get(slot) ?? new Set(idsOf(view.table("service").all(), slot));
-    bySlot.set(slot, ids);
-    return ids.has(row.id);
-  };
+/** Whether a service names the row's data, also for a slot that it has no task in. */
+export function isNamedByService(view: View, row: Volume): boolean {
+  const names = (service: Service): boolean =>
+    localDataOf(specOf(view, service), service.id, Math.max(1, row.slot)).some(({ id }) => id === row.id);
+  return (
+    [...view.table("service").by("name", nameKey(row.service))].some(names) || possibleUsersOf(view, row.id).some(names)
+  );
 }
 
 /** Whether the data is out of reach, so that a user may want an older copy. */

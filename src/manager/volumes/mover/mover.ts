@@ -11,7 +11,16 @@ import {
   isJob,
   type VolumeMoves,
 } from "../../../model/index.ts";
-import { isGrouped, LeaderLoop, type RowChange, specOf, type Transaction, type View } from "../../../store/index.ts";
+import {
+  groupServicesOf,
+  isGrouped,
+  LeaderLoop,
+  possibleUsersOf,
+  type RowChange,
+  specOf,
+  type Transaction,
+  type View,
+} from "../../../store/index.ts";
 import {
   adoptDirectories,
   findUnhomedDirectories,
@@ -85,7 +94,10 @@ export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
   /** When no node could take a volume. The search reads all tasks, so it is not repeated at each check. */
   readonly #noTargetAtMs = new Map<string, number>();
   readonly #facts = new Map<string, AskedFacts>();
-  #isScanDue = false;
+  /** The volumes whose home has changed since the last scan. */
+  readonly #rehomed = new Set<string>();
+  /** Whether a node or the cluster has changed since then. */
+  #concernsAll = false;
   #nextScanMs = Number.NEGATIVE_INFINITY;
 
   async begin(requestId: string, volume: string, node: string, mayMoveDirectories = true): Promise<string> {
@@ -134,7 +146,6 @@ export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
   }
 
   override onChanges(changes: readonly RowChange[]): void {
-    let concernsAll = false;
     for (const change of changes) {
       if (change.table === "task") {
         if (change.row && !change.previous) this.#noteTask(change.row);
@@ -143,12 +154,11 @@ export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
       } else if (change.table === "volume") {
         if (change.row) this.#noteVolume(change.row);
         // A task may have waited for this home, or run there before the volume had a row.
-        concernsAll ||= change.row?.home !== change.previous?.home;
+        if (change.row?.home !== change.previous?.home) this.#rehomed.add(change.id);
       } else {
-        concernsAll = true;
+        this.#concernsAll = true;
       }
     }
-    this.#isScanDue ||= concernsAll;
     // Of the changes to tasks, only a new task wakes the loop.
     if (this.#hasWork && changes.some(({ table, previous }) => table !== "task" || !previous)) this.wakeup.notify();
   }
@@ -182,12 +192,22 @@ export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
     return (this.#isScanDue && this.#withVolumes.size > 0) || this.#due.size > 0 || this.#withMoveOrFailure.size > 0;
   }
 
-  /** Queues every service with a volume, at most once in `recheckMs`. */
+  get #isScanDue(): boolean {
+    return this.#concernsAll || this.#rehomed.size > 0;
+  }
+
+  /** Queues the services that the changes concern, at most once in `recheckMs`. */
   #scan(): void {
-    this.#isScanDue = false;
+    const { store } = this.modules;
+    const users = this.#concernsAll ? undefined : possibleUsersOf(store, [...this.#rehomed]);
+    // The members of a group share one array.
+    const groups = users && new Set(users.map(({ id }) => groupServicesOf(store, id)));
+    const ids = groups ? [...groups].flat().map(({ service }) => service.id) : this.#withVolumes;
+    this.#concernsAll = false;
+    this.#rehomed.clear();
     this.#nextScanMs = this.modules.clock.monotonic() + recheckMs;
     this.#noTargetAtMs.clear();
-    for (const id of this.#withVolumes) this.#due.add(id);
+    for (const id of ids) if (this.#withVolumes.has(id)) this.#due.add(id);
   }
 
   #noteService(id: string): void {
