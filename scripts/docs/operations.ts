@@ -480,6 +480,8 @@ export interface Operations {
   /** Lists the volumes of all nodes. */
   "GET /volumes": {
     query: Filtered & {
+      /** Asks the nodes only for the volumes with exactly these names. */
+      name?: string[];
       /** Includes the size of each copy. */
       size?: boolean;
     };

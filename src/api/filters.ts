@@ -41,6 +41,14 @@ export class Filters {
     return this.get(key)?.every((value) => hasLabel(labels ?? {}, value)) ?? true;
   }
 
+  /** The value that a filter requires for this label. Undefined: it requires none. */
+  labelValue(key: string, label: string): string | undefined {
+    const prefix = `${label}=`;
+    return this.get(key)
+      ?.find((value) => value.startsWith(prefix) && value !== prefix)
+      ?.slice(prefix.length);
+  }
+
   static readonly empty = new Filters(new Map());
 }
 

@@ -28,6 +28,7 @@ import {
   type ServiceRequest,
   Stack,
   type StackRequest,
+  servicesBy,
   specOf,
   staysOnRollback,
 } from "../../manager/control/index.ts";
@@ -63,7 +64,8 @@ async function convergence(call: LeaderCall): Promise<ApiResponse> {
   using view = pinned(viewWithPublicErrors(call));
   const input = query.get("service");
   const stack = query.get("stack");
-  const services = (input === "" ? [...view.table("service").all()] : [findService(view, input)]).filter(
+  const listed = () => (stack === "" ? [...view.table("service").all()] : servicesBy(view, "stack", stack));
+  const services = (input === "" ? listed() : [findService(view, input)]).filter(
     (service) => stack === "" || (!service.oneOffOf && specOf(view, service).annotations?.labels[stackLabel] === stack),
   );
   const nowMs = shared.modules.clock.now();

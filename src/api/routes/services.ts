@@ -5,6 +5,7 @@ import {
   decodeService,
   isBelow,
   preserveServiceFields,
+  stackLabel,
   withoutCleared,
   withoutIgnoredFields,
 } from "../../docker/index.ts";
@@ -24,6 +25,7 @@ import {
   previousSpecOf,
   realNetworkWarnings,
   routeWarnings,
+  servicesBy,
   specOf,
   stayError,
   staysOnRollback,
@@ -98,7 +100,9 @@ function list(call: LeaderCall): ApiResponse {
   // A deploy by Docker's CLI is recognized by its requests, and begins with this list.
   noteListing(call, filters.get("label"));
   const withStatus = query.flag("status") && !isBelow(version, "1.41");
-  const services = [...view.table("service").all()].filter((service) => matches(view, service, filters));
+  const stack = filters.labelValue("label", stackLabel);
+  const candidates = stack === undefined ? [...view.table("service").all()] : servicesBy(view, "stack", stack);
+  const services = candidates.filter((service) => matches(view, service, filters));
   return listResponse(services, (service) =>
     rowsFor(call, service).service(view, service, withStatus ? countTasks(view, service) : undefined),
   );

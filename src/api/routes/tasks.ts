@@ -4,7 +4,7 @@ import { isKind, SwarmError } from "../../base/index.ts";
 import { shownDesiredState } from "../../docker/index.ts";
 import { type Task, TaskState } from "../../gen/skep/v1/objects.ts";
 import { findNode, findService, findTask, isUpToDate, revisionId, type View } from "../../manager/control/index.ts";
-import { roleOf, stateText, taskName } from "../../model/index.ts";
+import { roleOf, stackLabel, stateText, taskName } from "../../model/index.ts";
 import { type LeaderCall } from "../call.ts";
 import { printable } from "../decode/body.ts";
 import { Filters } from "../filters.ts";
@@ -60,8 +60,8 @@ function refuseUnknownStates(filters: Filters): void {
 }
 
 /**
- * Finds the tasks of the requested services or nodes by index, because proxies ask for one service's tasks all the
- * time.
+ * Finds the tasks of the requested services, nodes or stack by index, because proxies and waiting commands ask for them
+ * all the time.
  */
 function candidates(view: View, filters: Filters): Task[] {
   const table = view.table("task");
@@ -72,7 +72,9 @@ function candidates(view: View, filters: Filters): Task[] {
     return nodes === undefined ? tasks : tasks.filter((task) => nodes.includes(task.nodeId));
   }
   if (nodes !== undefined) return [...new Set(nodes)].flatMap((id) => [...table.by("node", id)]);
-  return [...table.all()];
+  const stack = filters.labelValue("label", stackLabel);
+  if (stack === undefined) return [...table.all()];
+  return [...view.table("revision").by("stack", stack)].flatMap(({ id }) => [...table.by("revision", id)]);
 }
 
 function matches(view: View, task: Task, filters: Filters): boolean {

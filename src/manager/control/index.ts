@@ -48,6 +48,7 @@ export {
   revisionId,
   revisionsByImage,
   serviceConfinement,
+  servicesBy,
   specOf,
   takesPoints,
   taskSpecOf,

@@ -46,7 +46,11 @@ export const swarmVolumeRoutes: readonly Route[] = [
 async function list(call: LeaderCall): Promise<ApiResponse> {
   const filters = Filters.parse(call.query.get("filters"), volumeFilterKeys);
   const keep = volumeFilter(call.control.view, filters);
-  const { Volumes, Warnings } = await survey(call, { measure: call.query.flag("size") });
+  const names = call.query.all("name");
+  const { Volumes, Warnings } = await survey(call, {
+    ...(names.length > 0 && { names }),
+    measure: call.query.flag("size"),
+  });
   return json({ Volumes: keep(Volumes), Warnings } satisfies SwarmVolumeList);
 }
 

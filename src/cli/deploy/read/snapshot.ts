@@ -6,6 +6,7 @@ import type { StackPayload } from "../../../compose/index.ts";
 import {
   composeProjectLabel,
   isJob,
+  modelOf,
   mountsOf,
   type Network,
   type Payload,
@@ -13,7 +14,7 @@ import {
   type SwarmVolume,
   type SwarmVolumeList,
 } from "../../../docker/index.ts";
-import { defaultsLabel } from "../../../model/index.ts";
+import { defaultsLabel, writtenDataOf } from "../../../model/index.ts";
 import { type Client, filtersParam, segment, unlessNotFound } from "../../client.ts";
 import type { CommandContext } from "../../command.ts";
 import { ignoreCliError } from "../../errors.ts";
@@ -48,9 +49,9 @@ export async function readSnapshot(
     // The deploy must create the volumes that no service mounts, so it cannot do without the list then. For volumes
     // with driver options, the list is optional.
     file.unusedVolumes?.length
-      ? listVolumes(client)
+      ? listVolumes(file, client)
       : hasVolumeOptions
-        ? listVolumes(client).catch(ignoreCliError)
+        ? listVolumes(file, client).catch(ignoreCliError)
         : undefined,
   ]);
   const selection = select(file, request, members);
@@ -97,14 +98,14 @@ async function readVolumes(
       external.length > 0 ||
       mayDifferFromVolumes(selection.stack, members) ||
       needsDataNodes(selection, request, members);
-    const list = listed ?? (isUseful ? await listVolumes(client).catch(ignoreCliError) : undefined);
+    const list = listed ?? (isUseful ? await listVolumes(selection.file, client).catch(ignoreCliError) : undefined);
     if (!list?.Warnings.length) return list ?? { Volumes: [], Warnings: [] };
     return (await withUnlisted(list, external, client).catch(ignoreCliError)) ?? list;
   }
-  return withUnlisted(listed ?? (await listVolumes(client)), external, client);
+  return withUnlisted(listed ?? (await listVolumes(selection.file, client)), external, client);
 }
 
-/** Looks up each external volume that the list lacks. It may be an anonymous volume, and the list omits those. */
+/** Looks up each external volume that the list lacks. It may be a set-aside copy, or an anonymous volume that 0.10 omits. */
 async function withUnlisted(
   { Volumes, Warnings }: SwarmVolumeList,
   external: readonly string[],
@@ -117,7 +118,15 @@ async function withUnlisted(
   return { Volumes: [...Volumes, ...found.flatMap((each) => each ?? [])], Warnings };
 }
 
-const listVolumes = (client: Client) => client.get<SwarmVolumeList>("/skep/v1/volumes");
+/** Lists the volumes and directories that the file names. A manager of 0.10 responds with all others too. */
+function listVolumes({ services, unusedVolumes = [] }: ReadStack, client: Client): Promise<SwarmVolumeList> {
+  const mounted = services.flatMap(({ spec }) => [
+    ...mountsOf(spec).flatMap(({ Type, Source }) => (Type === "volume" && Source) || []),
+    ...writtenDataOf(modelOf(spec)).map(({ id }) => id),
+  ]);
+  const name = [...new Set([...mounted, ...unusedVolumes.map((each) => each.name)])];
+  return client.get("/skep/v1/volumes", { query: { name } });
+}
 
 /** The containers that Docker Compose itself has created for a project of this name. */
 async function listComposeContainers(project: string, client: Client): Promise<readonly ComposeContainer[]> {

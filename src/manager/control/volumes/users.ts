@@ -11,10 +11,13 @@ export interface VolumeUser {
   readonly isOnlyCopy: boolean;
 }
 
-/** By the volume's name, or the bind-mounted directory's path. */
-export function volumeUsers(view: View): ReadonlyMap<string, readonly VolumeUser[]> {
+/** By the volume's name, or the bind-mounted directory's path. Only the given services are read. */
+export function volumeUsers(
+  view: View,
+  services: Iterable<Service> = view.table("service").all(),
+): ReadonlyMap<string, readonly VolumeUser[]> {
   const users = new Map<string, VolumeUser[]>();
-  for (const service of view.table("service").all()) {
+  for (const service of services) {
     for (const [name, isOnlyCopy] of namedBy(view, service)) append(users, name, { service, isOnlyCopy });
   }
   return users;

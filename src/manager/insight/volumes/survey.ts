@@ -14,14 +14,8 @@ import {
 import { VolumeCopy } from "../../../gen/skep/v1/copies.ts";
 import type { Volume } from "../../../gen/skep/v1/volume.ts";
 import { isLocalVolume, type NodeCopies, parseCopyName, staleNodesOf } from "../../../model/index.ts";
-import {
-  copiesRowOf,
-  nestedVolumes,
-  nodesWriting,
-  type View,
-  type VolumeUser,
-  volumeUsers,
-} from "../../control/index.ts";
+import { nestedVolumesOf, possibleUsersOf } from "../../../store/index.ts";
+import { copiesRowOf, nodesWriting, type View, type VolumeUser, volumeUsers } from "../../control/index.ts";
 
 interface FoundCopy {
   readonly nodeId: string;
@@ -39,8 +33,12 @@ export function buildSurvey(
   answers: readonly NodeCopies[],
   isBeingSaved: (name: string) => boolean,
 ): readonly SwarmVolume[] {
-  const users = volumeUsers(view);
-  const nested = nestedVolumes(view);
+  const names = answers.flatMap(({ copies = [] }) =>
+    copies.flatMap(({ name }) => [name, parseCopyName(name)?.volume ?? name]),
+  );
+  const candidates = possibleUsersOf(view, [...new Set([...rows.map(({ id }) => id), ...names])]);
+  const users = volumeUsers(view, candidates);
+  const nested = candidates.flatMap((service) => nestedVolumesOf(view, service));
   const nodes = view.table("node");
   const isOwn = (name: string): boolean => users.has(name) || view.table("volume").get(name) !== undefined;
   return [...copiesByVolume(rows, answers, isOwn)].map(([name, found]) => {

@@ -132,6 +132,25 @@ async function readsIn(stacks: number, servicesOfEach: number): Promise<Readonly
   return reads;
 }
 
+test("a request about one stack or one volume reads no rows of the others", async () => {
+  const filters = JSON.stringify({ label: ["com.docker.stack.namespace=shop0"] });
+  const requests = {
+    "/services": { filters },
+    "/tasks": { filters },
+    "/skep/v1/volumes": { name: "shop0_s0" },
+  };
+  const readsAmong = async (stacks: number) => {
+    const { client, store } = await swarmWith(stacks, 5);
+    const reads: Record<string, number> = {};
+    for (const [path, query] of Object.entries(requests))
+      reads[path] = await countReads(store, async () => {
+        expect(JSON.stringify(await client.get(path, { query }))).toMatch(/shop0[._]/);
+      });
+    return reads;
+  };
+  expect(await readsAmong(10)).toEqual(await readsAmong(2));
+});
+
 test.each([
   ["in stacks of five", (size: number) => readsIn(size / 5, 5)],
   ["in one project", (size: number) => readsIn(1, size)],
