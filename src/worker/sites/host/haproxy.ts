@@ -29,7 +29,16 @@ import { checkedSites } from "../site-checks.ts";
 import { closingCommands, lacksBcrypt } from "./guards.ts";
 import { placeholderIn } from "./placeholder.ts";
 import { numberOf, Processes } from "./processes.ts";
-import { check, findProgram, isReplaced, type Program, programDirectories, start, writeFiles } from "./program.ts";
+import {
+  check,
+  findProgram,
+  isReplaced,
+  type Program,
+  programDirectories,
+  removeFiles,
+  start,
+  writeFiles,
+} from "./program.ts";
 import { savedSites, saveLog, saveSites, sitesFile, takeSavedLog } from "./saved.ts";
 import { SignInChecks } from "./sign-in-checks.ts";
 import { tryProgram } from "./trial.ts";
@@ -184,7 +193,7 @@ export class Haproxy implements Proxy {
 
   async #findProgram(root: string, signal: AbortSignal): Promise<Program> {
     const { log } = this.#options;
-    const program = await findProgram(this.#options.programDirectories ?? programDirectories(), signal);
+    const program = await findProgram(this.#options.programDirectories ?? programDirectories(), signal, this.#tried);
     if (this.#tried && this.#tried.stamp === program.stamp) return { ...program, failed: this.#tried.failed ?? [] };
     const faults = await (this.#options.tryProgram ?? tryProgram)(program, root, signal);
     // @log Sites use a slower or more limited configuration. `skep doctor` has the details.
@@ -309,7 +318,10 @@ export class Haproxy implements Proxy {
       if ((await processes.current()) !== directory && !signal.aborted) await rm(directory, everything);
       throw error;
     } finally {
-      for (const name of files.keys()) if (name.endsWith(".pem")) await rm(join(directory, name), { force: true });
+      await removeFiles(
+        directory,
+        [...files.keys()].filter((name) => name.endsWith(".pem")),
+      );
     }
   }
 

@@ -1,9 +1,11 @@
 // Runs the host's `haproxy`, and finds its processes.
 
 import type { ChildProcess } from "node:child_process";
-import { readdir, readFile, readlink, stat, writeFile } from "node:fs/promises";
+import { rmSync, writeFileSync } from "node:fs";
+import { readdir, readFile, readlink, stat } from "node:fs/promises";
 import { availableParallelism, totalmem } from "node:os";
 import { basename, join } from "node:path";
+import { setImmediate } from "node:timers/promises";
 import {
   deletedCodeOf,
   findPrograms,
@@ -23,6 +25,7 @@ const startMs = 120_000;
 const threadsMax = 8;
 /** Otherwise glibc returns freed buffers to the kernel at once, and the next requests pay page faults for them. */
 const keepsBuffers = { MALLOC_TRIM_THRESHOLD_: String(32 * 1024 * 1024) };
+const batchFiles = 100;
 const installText = "install it with 'apt-get install haproxy' or 'dnf install haproxy'";
 
 export interface Program extends Build, HostSize, Pick<ProxyFacts, "threads"> {
@@ -41,11 +44,28 @@ export function programDirectories(): readonly string[] {
   return [...pathDirectories(), "/usr/local/sbin", "/usr/sbin"];
 }
 
-/** Rejects with the remedy. */
-export async function findProgram(directories: readonly string[], signal: AbortSignal): Promise<Program> {
+/** Rejects with the remedy. It does not run the `known` program again. */
+export async function findProgram(
+  directories: readonly string[],
+  signal: AbortSignal,
+  known?: Program,
+): Promise<Program> {
   const [path] = await findPrograms("haproxy", directories);
   if (path === undefined) throw new Error(`haproxy is not installed: ${installText}`);
   const stamp = await stampOf(path);
+  const build = known?.stamp !== undefined && known.stamp === stamp ? known : await buildOf(path, signal);
+  const filesMax = Number(/^Max open files +\S+ +(\d+)/m.exec(await readFile("/proc/self/limits", "utf8"))?.[1]);
+  return {
+    ...build,
+    path,
+    stamp,
+    threads: Math.min(threadsMax, availableParallelism()),
+    memoryBytes: Math.min(totalmem(), process.constrainedMemory() || Infinity),
+    filesMax,
+  };
+}
+
+async function buildOf(path: string, signal: AbortSignal): Promise<Build> {
   const { output } = await run([path, "-vv"], "/", signal);
   const build = parseBuild(output);
   if (build === undefined) throw new Error(`${path} failed to run: ${output.trim() || "it gave no reason"}`);
@@ -54,15 +74,7 @@ export async function findProgram(directories: readonly string[], signal: AbortS
   if (version < 204) {
     throw new Error(`haproxy ${Math.floor(version / 100)}.${version % 100} is too old: install version 2.4 or newer`);
   }
-  const filesMax = Number(/^Max open files +\S+ +(\d+)/m.exec(await readFile("/proc/self/limits", "utf8"))?.[1]);
-  return {
-    path,
-    stamp,
-    ...build,
-    threads: Math.min(threadsMax, availableParallelism()),
-    memoryBytes: Math.min(totalmem(), process.constrainedMemory() || Infinity),
-    filesMax,
-  };
+  return build;
 }
 
 /** Whether another file has taken the program's place. A program that is only missing serves on. */
@@ -108,7 +120,19 @@ function environmentOf(cwd: string): NodeJS.ProcessEnv {
 
 export async function writeFiles(directory: string, files: ReadonlyMap<string, string>): Promise<void> {
   await makeDirectories(directory, 0o700);
-  for (const [name, text] of files) await writeFile(join(directory, name), text, { mode: 0o600 });
+  await inBatches([...files], ([name, text]) => writeFileSync(join(directory, name), text, { mode: 0o600 }));
+}
+
+export function removeFiles(directory: string, names: readonly string[]): Promise<void> {
+  return inBatches(names, (name) => rmSync(join(directory, name), { force: true }));
+}
+
+/** The files are in memory, where a synchronous call costs a fraction of an asynchronous one. Each certificate has a file. */
+async function inBatches<T>(items: readonly T[], act: (item: T) => void): Promise<void> {
+  for (const [at, item] of items.entries()) {
+    act(item);
+    if ((at + 1) % batchFiles === 0) await setImmediate();
+  }
 }
 
 /** The directory below `root` with which this process was started. Undefined: it has ended, or is another program. */
