@@ -49,7 +49,7 @@ const builds = (flags.haproxy ?? programPath("haproxy")).split(",").map((path) =
 }));
 const hosts = await startHosts(versions.length * builds.length + 1, { images: [nodeWeb] });
 try {
-  const setting = await setUp(hosts, versions, builds);
+  const setting = await setUp(hosts, versions, builds, flags.only !== "change");
   for (const [, measure] of Object.entries(parts).filter(([name]) => chosen.includes(name))) {
     const figures = await measure(setting, sizes);
     console.log(`${align(figures.map(figureRow))}\n`);

@@ -162,7 +162,10 @@ async function trackedMax(host: Host): Promise<number> {
 }
 
 /** Each site has a service without tasks, and a certificate in a secret of its own. */
-export async function change({ host, visitor, bundle }: Setting, { rounds, sites }: Sizes): Promise<readonly Figure[]> {
+export async function change(
+  { host, visitor, bundle, builds }: Setting,
+  { rounds, sites }: Sizes,
+): Promise<readonly Figure[]> {
   const Data = Buffer.from(bundle).toString("base64");
   const create = async (Name: string): Promise<void> => {
     await host.daemon.http.ok("POST", "/secrets/create", { body: { Name, Data } });
@@ -173,17 +176,31 @@ export async function change({ host, visitor, bundle }: Setting, { rounds, sites
   const names = Array.from({ length: sites }, (_, at) => `s${at}`);
   while (names.length > 0) await Promise.all(names.splice(0, 20).map(create));
   const times: number[] = [];
+  const floors: number[] = [];
   // The first round also waits for the sites above.
   for (let round = 0; round <= rounds; round++) {
     const name = `r${round}.sites.test`;
     const beganMs = performance.now();
     await host.skep(["service", "update", "-d", "--label-add", `skep.http.redirect=${name}`, "app"]);
     await eventually(() => visitor.get(host, `https://${name}/`), { what: name, withinMs: 300_000, everyMs: 100 });
-    if (round > 0) times.push((performance.now() - beganMs) / 1_000);
+    if (round === 0) continue;
+    times.push((performance.now() - beganMs) / 1_000);
+    floors.push(await secondsToLoad(host, builds[0]?.path ?? "haproxy", bundle));
   }
   const served = Number((await host.exec(["sh", "-c", "sort -u /run/skep-proxy-*/*/routes.map | wc -l"])).stdout);
   return [
     { what: "routes that the proxy has", value: served, unit: "routes", atLeast: sites },
-    { what: `a change among ${sites} sites`, value: median(times), unit: "s", atMost: 5 },
+    { what: `a change among ${sites} sites`, value: median(times), rounds: times, unit: "s", atMost: 5 },
+    { what: "HAProxy alone reads that configuration", value: median(floors), rounds: floors, unit: "s" },
   ];
+}
+
+/** The floor of a change, which needs a new process. The daemon has deleted the certificates, so a copy gets them again. */
+async function secondsToLoad(host: Host, haproxy: string, bundle: string): Promise<number> {
+  const script = `set -e
+    copy=$(mktemp -d -p /run) && trap 'rm -r "$copy"' EXIT
+    find "$(dirname "$(ls -t /run/skep-proxy-*/*/routes.map | head -1)")" -type f -exec cp -t "$copy" {} +
+    cd "$copy" && cut -d " " -f 1 certificates.list | while read -r name; do echo "$1" >"$name"; done
+    LC_NUMERIC=C TIMEFORMAT=%3R && time SKEP_FOLDER=0 "$0" -c -q -f haproxy.cfg 2>/dev/null`;
+  return Number((await host.exec(["bash", "-c", script, haproxy, bundle])).stderr);
 }

@@ -118,7 +118,12 @@ const caddyConfig = [
 ].join("");
 
 /** Each pair of a version and a HAProxy gets a host of its own. The last host has the peers. */
-export async function setUp(hosts: Hosts, versions: readonly Version[], builds: readonly Build[]): Promise<Setting> {
+export async function setUp(
+  hosts: Hosts,
+  versions: readonly Version[],
+  builds: readonly Build[],
+  hasPeers: boolean,
+): Promise<Setting> {
   const visitor = await Visitor.start(hosts);
   const bundle = visitor.authority.bundle(["*.sites.test"]);
   const pairs = builds.flatMap((build, at) =>
@@ -128,8 +133,8 @@ export async function setUp(hosts: Hosts, versions: readonly Version[], builds: 
   );
   const peerHost = hosts.host(pairs.length + 1);
   const ours = pairs.map((pair, at) => startSkep(hosts.host(at + 1), pair, bundle));
-  const sides = (await Promise.all([...ours, startPeers(peerHost, bundle)])).flat();
-  for (const [at, build] of builds.entries())
+  const sides = (await Promise.all([...ours, hasPeers ? startPeers(peerHost, bundle) : []])).flat();
+  for (const [at, build] of hasPeers ? builds.entries() : [])
     sides.push(await startFloor(peerHost, build, firstFloorPort + at, bundle));
   // wrk and h2load take the name for TLS from their URL.
   const names = join(visitor.directory, "hosts");
