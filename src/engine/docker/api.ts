@@ -1,15 +1,17 @@
 // Sends requests to the engine, with the negotiated API version and a timeout.
 
-import { type Clock, isKind, SwarmError, tryParseJson } from "../../base/index.ts";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { type Clock, isKind, orAborted, SwarmError, tryParseJson } from "../../base/index.ts";
 import type { SocketAddress } from "../address.ts";
 import { bounds } from "../bounds.ts";
 import type { EngineInfo } from "../engine.ts";
 import { UnsupportedVersion } from "./errors.ts";
 import { type ExecCalls } from "./exec.ts";
-import { type Call, EngineHttp, type EngineResponse } from "./http.ts";
+import { type Call, EngineHttp, type EngineResponse, path } from "./http.ts";
 import { parseInfo } from "./info.ts";
 import { object, text } from "./json.ts";
 import { Liveness } from "./liveness.ts";
+import { lookupName } from "./reference.ts";
 import { negotiateApiVersion } from "./version.ts";
 
 /**
@@ -28,6 +30,8 @@ export class EngineApi {
    * The API version chosen for this engine. It is dropped when the engine goes away, because another one may follow.
    */
   #version: string | undefined;
+  /** The inspections that have not been sent yet, by image. */
+  readonly #inspections = new Map<string, Promise<EngineResponse | undefined>>();
 
   constructor(address: SocketAddress, clock: Clock) {
     this.address = address;
@@ -45,6 +49,22 @@ export class EngineApi {
     const answer = await this.send("GET", "/info", { what: "info", signal, quick: true });
     this.#liveness.answered();
     return parseInfo(tryParseJson(answer.body), await this.negotiateVersion(signal));
+  }
+
+  /**
+   * Returns undefined if the engine lacks the image. The containerd store needs 15 ms of CPU time for this, so callers
+   * in the same turn of the event loop share one request. None gets the answer to a request that is older than its call.
+   */
+  async inspectImage(image: string, signal: AbortSignal): Promise<ReturnType<typeof object> | undefined> {
+    signal.throwIfAborted();
+    const inspection = this.#inspections.getOrInsertComputed(image, async () => {
+      await nextTurn();
+      this.#inspections.delete(image);
+      const request = { what: `image ${image}`, signal: new AbortController().signal, quick: true };
+      return ignoreNotFound(this.send("GET", path`/images/${lookupName(image)}/json`, request));
+    });
+    const answer = await orAborted(inspection, signal);
+    return answer && object(tryParseJson(answer.body));
   }
 
   async send(method: string, to: string, request: Request): Promise<EngineResponse> {

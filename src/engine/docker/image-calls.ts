@@ -13,7 +13,7 @@ import { parseImage } from "./images.ts";
 import { object, text } from "./json.ts";
 import { jsonValues } from "./json-stream.ts";
 import { followPull } from "./pull.ts";
-import { lookupName, pullParts } from "./reference.ts";
+import { pullParts } from "./reference.ts";
 
 export function imageStoreOf(api: EngineApi): ImageStore {
   const store: ImageStore = {
@@ -22,10 +22,8 @@ export function imageStoreOf(api: EngineApi): ImageStore {
       (await listAll(api, "/containers/json", "list containers", signal)).map((each) => text(object(each)["ImageID"])),
     idOf: async (image, signal) => (await store.describe?.(image, signal))?.id,
     describe: async (image, signal) => {
-      const request = { what: `image ${image}`, signal, quick: true };
-      const answer = await ignoreNotFound(api.send("GET", path`/images/${lookupName(image)}/json`, request));
-      if (answer === undefined) return undefined;
-      const json = object(tryParseJson(answer.body));
+      const json = await api.inspectImage(image, signal);
+      if (json === undefined) return undefined;
       const labels = Object.entries(object(object(json["Config"])["Labels"]));
       return { ...parseImage(json), labels: Object.fromEntries(labels.map(([key, value]) => [key, text(value)])) };
     },
@@ -79,8 +77,7 @@ async function requireContainer(api: EngineApi, id: string, signal: AbortSignal)
 }
 
 export async function hasImage(api: EngineApi, image: string, signal: AbortSignal): Promise<boolean> {
-  const imageRequest = { what: `image ${image}`, signal, quick: true };
-  return (await ignoreNotFound(api.send("GET", path`/images/${lookupName(image)}/json`, imageRequest))) !== undefined;
+  return (await api.inspectImage(image, signal)) !== undefined;
 }
 
 /** Whether the tag names another image than the one from which the container was created. */
@@ -92,11 +89,11 @@ export async function isRetagged(
 ): Promise<boolean> {
   const request = { what: `image ${image}`, signal, quick: true };
   const [tagged, container] = await Promise.all([
-    ignoreNotFound(api.send("GET", path`/images/${lookupName(image)}/json`, request)),
+    api.inspectImage(image, signal),
     ignoreNotFound(api.send("GET", path`/containers/${containerId}/json`, request)),
   ]);
   if (tagged === undefined || container === undefined) return false;
-  return object(tryParseJson(tagged.body))["Id"] !== object(tryParseJson(container.body))["Image"];
+  return tagged["Id"] !== object(tryParseJson(container.body))["Image"];
 }
 
 /** The kinds of failures in which the engine repeats an error of the registry. */

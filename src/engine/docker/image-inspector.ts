@@ -5,10 +5,9 @@
 import { engineNameOf, orAborted, tryParseJson } from "../../base/index.ts";
 import { bounds } from "../bounds.ts";
 import type { Engine } from "../engine.ts";
-import { type EngineApi, ignoreNotFound } from "./api.ts";
+import type { EngineApi } from "./api.ts";
 import { path } from "./http.ts";
 import { object, text } from "./json.ts";
-import { lookupName } from "./reference.ts";
 
 const cachedMax = 256;
 
@@ -25,9 +24,7 @@ export class ImageInspector {
 
   /** Undefined: the engine lacks the image. */
   async inspect(image: string, signal: AbortSignal): Promise<unknown> {
-    const request = { what: `image ${image}`, signal, quick: true };
-    const answer = await ignoreNotFound(this.#api.send("GET", path`/images/${lookupName(image)}/json`, request));
-    const json = answer && object(tryParseJson(answer.body));
+    const json = await this.#api.inspectImage(image, signal);
     // An empty `Os` shows that the engine omitted the config. It is then read from a temporary container.
     if (json?.["Os"] !== "") return json;
     const id = text(json["Id"]);

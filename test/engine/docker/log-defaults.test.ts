@@ -27,3 +27,22 @@ test("a prune during the look-up of an image's user is not taken for an image wi
   fake.answers["GET /containers/c1/json"] = json({ State: { Status: "created" } });
   expect(await resolve()).toEqual({ uid: 1000, gid: 0 });
 });
+
+test("questions about an image share a request, but none that was sent before them", async () => {
+  const fake = await FakeEngine.start();
+  onTestFinished(() => fake.close());
+  const { client } = fake;
+  const { signal } = new AbortController();
+  const late = Promise.withResolvers<string | undefined>();
+  fake.answers["GET /images/web/json"] = (...call) => {
+    fake.answers["GET /images/web/json"] = json({ Id: "new" });
+    late.resolve(client.imageStore.idOf("web", signal));
+    json({ Id: "old" })(...call);
+  };
+  const leaving = new AbortController();
+  const left = client.hasImage("web", leaving.signal).catch(() => "aborted");
+  const together = [client.hasImage("web", signal), client.imageStore.idOf("web", signal)];
+  leaving.abort();
+  expect(await Promise.all([left, ...together, late.promise])).toEqual(["aborted", true, "old", "new"]);
+  expect(fake.requests.filter((request) => request.includes("/images/"))).toHaveLength(2);
+});
