@@ -1,6 +1,6 @@
 // Removes volumes of this node when the leader asks for it.
 
-import { messageOf, SwarmError, sleep } from "../../base/index.ts";
+import { exponentialMs, messageOf, SwarmError, sleep } from "../../base/index.ts";
 import type { VolumePrune, VolumesPruned } from "../../gen/skep/v1/dispatcher.ts";
 import { taskLabel } from "../container/names.ts";
 import type { RemovalModules } from "../engine-modules.ts";
@@ -8,7 +8,8 @@ import { toCopyUser } from "./copies.ts";
 
 /** The container of a task that has just ended holds its volumes until it is removed. */
 const inUseWaitMs = 10_000;
-const retryMs = 250;
+/** A removal usually takes some tens of milliseconds. */
+const retry = { firstMs: 16, maxMs: 250, factor: 1.5 };
 /**
  * Bounds the size of an answer.
  * @limit Volumes: volumes that one command removes per node
@@ -47,8 +48,9 @@ async function untilTasksAreGone(
   { engine, clock }: RemovalModules,
   signal: AbortSignal,
 ): Promise<void> {
-  while ((await engine.list({ [label]: value, [taskLabel]: "" }, signal)).length > 0 && clock.monotonic() < untilMs)
-    await sleep(clock, retryMs, signal);
+  const isAnyLeft = async () => (await engine.list({ [label]: value, [taskLabel]: "" }, signal)).length > 0;
+  for (let tries = 1; (await isAnyLeft()) && clock.monotonic() < untilMs; tries++)
+    await sleep(clock, exponentialMs(retry, tries), signal);
 }
 
 /** Returns the names of the volumes that the request means, and that exist. */
@@ -77,7 +79,7 @@ async function removeWhenFree(
   modules: RemovalModules,
   signal: AbortSignal,
 ): Promise<void> {
-  for (;;) {
+  for (let tries = 1; ; tries++) {
     try {
       const remove = () => modules.engine.removeVolume(name, signal);
       return await (modules.pools?.whileRemovable(name, remove) ?? remove());
@@ -85,6 +87,6 @@ async function removeWhenFree(
       const isInUse = error instanceof SwarmError && error.kind === "FailedPrecondition";
       if (!isInUse || modules.clock.monotonic() >= untilMs) throw error;
     }
-    await sleep(modules.clock, retryMs, signal);
+    await sleep(modules.clock, exponentialMs(retry, tries), signal);
   }
 }
