@@ -31,8 +31,8 @@ interface WaitOptions {
 const backgroundNotice = "Operation continuing in background.";
 const interruptNotice = "Press Ctrl-C to stop waiting. The operation continues in the background.\n";
 export const pollMs = 200;
-/** The pause between the polls of a wait that usually ends soon. After a second, it adds at most 5% to the wait. */
-export const shortPollMs = (waitedMs: number): number => Math.min(pollMs, Math.max(50, Math.round(waitedMs / 20)));
+/** The pause between the polls of a wait that usually ends soon. After 0.4 s, it adds at most 5% to the wait. */
+export const shortPollMs = (waitedMs: number): number => Math.min(pollMs, Math.max(20, Math.round(waitedMs / 20)));
 /** While managers elect a leader, no poll succeeds. After this time the wait has failed. */
 const outageMaxMs = 30_000;
 
