@@ -112,6 +112,7 @@ const pureUses: Readonly<Record<string, readonly string[]>> = {
   "manager/control/payloads/revocations.ts": ["node:crypto"],
   "store/certificates/bundle.ts": ["node:crypto", "node:tls"],
   "worker/network/tunnel/handshake.ts": ["node:crypto", "@noble/hashes/blake2.js"],
+  "worker/network/tunnel/keys.ts": ["node:crypto"],
   "worker/logs/retained/segment.ts": ["node:zlib"],
 };
 

@@ -22,6 +22,8 @@ import { watchFirewall, watchNetworks } from "./watchers.ts";
 const gatherMs = 20;
 /** The longest time for which a deferred change waits for another round. */
 const deferMs = 1_000;
+/** The longest time for which a node without networks waits for a leader before its first round. */
+const firstRoundMs = 1_000;
 /** Time between two tries after a failure, such as a silent engine, or a bridge that still has a container. */
 const retry = { firstMs: 500, maxMs: 10_000 };
 /** While the engine takes longer than this to answer, the kernel gets its changes without the engine. */
@@ -200,6 +202,7 @@ export class Reconciler {
   /** Starts a round after a change, after a failure, and when a sweep is due. */
   async #loop(signal: AbortSignal): Promise<void> {
     const { clock, random } = this.#modules;
+    await this.#untilFirstRound(signal);
     for (let failures = 0; ;) {
       failures = (await this.#tryRound(signal)) ? 0 : failures + 1;
       const waitMs = failures === 0 ? this.#untilSweepMs : backoffMs(retry, failures, random);
@@ -207,6 +210,14 @@ export class Reconciler {
       this.#gathering = new Wake();
       if (!this.#isUrgent) await this.#gathering.waitAtMost(clock, gatherMs, signal);
     }
+  }
+
+  /** A round's programs would delay the first session, after which `confirm` has the kernel read again anyway. */
+  async #untilFirstRound(signal: AbortSignal): Promise<void> {
+    const { clock, networks } = this.#modules;
+    const dueMs = clock.monotonic() + firstRoundMs;
+    while (networks.size === 0 && !this.#isConfirmed && clock.monotonic() < dueMs)
+      await this.#wake.waitAtMost(clock, dueMs - clock.monotonic(), signal);
   }
 
   async #tryRound(signal: AbortSignal): Promise<boolean> {

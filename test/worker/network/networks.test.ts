@@ -100,6 +100,22 @@ class Node {
   }
 }
 
+describe("a node without networks", () => {
+  test("reads the kernel once, when the leader has sent all networks", async () => {
+    const node = await Node.start();
+    expect(node.kernel.reads).toBe(0);
+    node.networks.confirm();
+    await node.clock.advance(2_000);
+    expect(node.kernel.reads).toBe(1);
+  });
+
+  test("reads the kernel without a leader too", async () => {
+    const node = await Node.start();
+    await node.clock.advance(1_000);
+    expect(node.kernel.reads).toBe(1);
+  });
+});
+
 describe("a network that the leader assigns", () => {
   test("gets a bridge, a port and its endpoints, and a task its place", async () => {
     const node = await Node.start();

@@ -22,12 +22,20 @@ export async function removeTrialDevice(): Promise<void> {
 }
 
 const trials: readonly (() => Promise<void>)[] = [
-  () => runs(["ip", "-V"], "the program ip (iproute2)"),
+  async () => {
+    const kind = `type vxlan id ${probeVni} dstport ${defaultUdpPort} nolearning proxy`;
+    const add = () => execute({ command: ["ip", "link", "add", probeLink, ...kind.split(" ")] });
+    if ((await add()).code === 0) return;
+    await runs(["ip", "-V"], "the program ip (iproute2)");
+    // A daemon that was killed during its trials has left the device.
+    await removeTrialDevice();
+    const added = await add();
+    if (added.code !== 0) throw new Error(`the kernel cannot create a VXLAN device: ${firstLine(added.stderr)}`);
+  },
   () => runs(["bridge", "-V"], "the program bridge (iproute2)"),
   () => runs(["iptables", "-w", "5", "-S", "INPUT"], "the program iptables"),
   () => runs(["nsenter", "--net=/proc/self/ns/net", "true"], "the program nsenter (util-linux)"),
   async () => {
-    await runs(["nft", "--version"], "the program nft (nftables) 1.0 or newer");
     // The kernel checks these rules without applying them.
     const tried = await execute({
       command: ["nft", "-c", "-f", "-"],
@@ -38,14 +46,9 @@ const trials: readonly (() => Promise<void>)[] = [
         interfaceText("lo"),
       ].join(""),
     });
-    if (tried.code !== 0)
-      throw new Error(`nft rejects the rules that overlay networks need: ${firstLine(tried.stderr)}`);
-  },
-  async () => {
-    const kind = `type vxlan id ${probeVni} dstport ${defaultUdpPort} nolearning proxy`;
-    await removeTrialDevice();
-    const added = await execute({ command: ["ip", "link", "add", probeLink, ...kind.split(" ")] });
-    if (added.code !== 0) throw new Error(`the kernel cannot create a VXLAN device: ${firstLine(added.stderr)}`);
+    if (tried.code === 0) return;
+    await runs(["nft", "--version"], "the program nft (nftables) 1.0 or newer");
+    throw new Error(`nft rejects the rules that overlay networks need: ${firstLine(tried.stderr)}`);
   },
 ];
 

@@ -18,6 +18,7 @@ import {
   type TunnelListings,
   tunnelOf,
 } from "../tunnel/commands.ts";
+import { keyPairOf } from "../tunnel/keys.ts";
 import { hasMtuRule, listMtuRoutes } from "../tunnel/mtu-routes.ts";
 import { isKey } from "../tunnel/peers.ts";
 import { type Tunnel, tunnelName } from "../tunnel/tables.ts";
@@ -41,9 +42,8 @@ export class WireGuard {
       if (current.code < 0) throw new Error(`the program wg (wireguard-tools) does not work here: ${current.stderr}`);
       this.#add = await wayToAdd(current.code === 0);
       const known = [(await this.#files?.loadKey()) ?? "", current.stdout].find((text) => isKey(text.trim()));
-      const key = (known ?? (await output({ command: ["wg", "genkey"] }))).trim();
-      this.#keys = { private: key, public: (await output({ command: ["wg", "pubkey"], input: key })).trim() };
-      void this.#files?.saveKey(key);
+      this.#keys = keyPairOf(known?.trim());
+      void this.#files?.saveKey(this.#keys.private);
       return { wireguardKey: this.#keys.public };
     } catch (error) {
       return { encryptionMissing: messageOf(error) };

@@ -1,17 +1,9 @@
 // The first two messages of WireGuard's handshake, as https://www.wireguard.com/protocol/ defines them. A valid response
 // proves that the holder of a key listens at an address. No session follows, so no data depends on this code.
 
-import {
-  createCipheriv,
-  createHash,
-  createHmac,
-  createPrivateKey,
-  createPublicKey,
-  diffieHellman,
-  type KeyObject,
-  randomBytes,
-} from "node:crypto";
+import { createCipheriv, createHash, createHmac, type KeyObject, randomBytes } from "node:crypto";
 import { blake2s } from "@noble/hashes/blake2.js";
+import { agree, privateKeyOf, publicBytesOf } from "./keys.ts";
 
 export interface Handshake {
   readonly initiation: Buffer;
@@ -75,24 +67,6 @@ function seal(key: Buffer, plain: Buffer, transcript: Buffer): Buffer {
   const cipher = createCipheriv("chacha20-poly1305", key, Buffer.alloc(12), { authTagLength: 16 });
   cipher.setAAD(transcript, { plaintextLength: plain.length });
   return Buffer.concat([cipher.update(plain), cipher.final(), cipher.getAuthTag()]);
-}
-
-/** The DER encodings of an X25519 key start with these bytes. */
-const derPrefixes = { private: "302e020100300506032b656e04220420", public: "302a300506032b656e032100" };
-
-function privateKeyOf(bytes: Buffer): KeyObject {
-  const key = Buffer.concat([Buffer.from(derPrefixes.private, "hex"), bytes]);
-  return createPrivateKey({ key, format: "der", type: "pkcs8" });
-}
-
-function publicBytesOf(secret: KeyObject): Buffer {
-  return createPublicKey(secret).export({ format: "der", type: "spki" }).subarray(-32);
-}
-
-/** Throws for a public key of low order. */
-function agree(privateKey: KeyObject, publicBytes: Buffer): Buffer {
-  const key = Buffer.concat([Buffer.from(derPrefixes.public, "hex"), publicBytes]);
-  return diffieHellman({ privateKey, publicKey: createPublicKey({ key, format: "der", type: "spki" }) });
 }
 
 function tai64n(ms: number): Buffer {
