@@ -58,6 +58,7 @@ const roundTripsMax = 5;
 const deploy = { compose: "up --wait", swarm: "stack deploy shop", aim: (ms: number) => ms + monitorMs };
 const list = { runs: 5, aim: (ms: number) => 2 * ms };
 const noSlower = { aim: (ms: number) => ms };
+const faster = { runs: 5, aim: (ms: number) => 0.9 * ms };
 const oneOff = { ...noSlower, swarm: "service run -T shop_worker true" };
 const down = { ...noSlower, name: "down", compose: "down --volumes", swarm: "stack rm --volumes shop" };
 const steps: readonly Step[] = [
@@ -65,8 +66,8 @@ const steps: readonly Step[] = [
   { ...deploy, name: "changed variable", file: shopFile("new") },
   { ...list, name: "service ls", swarm: "service ls" },
   { ...list, name: "stack ps", swarm: "stack ps shop" },
-  { ...noSlower, name: "ps", compose: "ps", swarm: "stack ps shop", runs: 3 },
-  { ...noSlower, name: "exec", compose: "exec -T web true", swarm: "service exec -T shop_web true", runs: 3 },
+  { ...faster, name: "ps", compose: "ps", swarm: "stack ps shop" },
+  { ...faster, name: "exec", compose: "exec -T web true", swarm: "service exec -T shop_web true" },
   { ...oneOff, name: "run", compose: "run --rm -T worker true" },
   { ...oneOff, name: "run --no-deps", compose: "run --rm -T --no-deps worker true" },
   { ...noSlower, name: "restart", compose: "restart worker", swarm: "service restart shop_worker", runs: 5 },

@@ -1,5 +1,5 @@
 // Measures overlay networks: traffic on each path, names, programming the kernel, and the managers' messages.
-//   npm run bench -- network [--only traffic,tunnel,kernel,feed] [--rounds 5]
+//   npm run bench -- network [--only traffic,move,tunnel,kernel,feed] [--rounds 5]
 //   npm run bench -- network --beside COMMIT      only the overlay, beside that of an earlier commit
 // Needs root, and iperf3, wrk and dnsperf for the traffic. The tunnel also needs wg and wireguard-go.
 // Exits 1 when a target is missed. Meant for a quiet machine.
@@ -11,11 +11,12 @@ import { besideOption } from "./support/beside.ts";
 import { measureFeed } from "./support/network/feed.ts";
 import { type Figure, figureRow, isMissed } from "./support/network/figure.ts";
 import { measureKernel } from "./support/network/kernel.ts";
-import { measureBeside, measureTraffic, measureTunnel } from "./support/network/traffic.ts";
+import { measureBeside, measureMove, measureTraffic, measureTunnel } from "./support/network/traffic.ts";
 import { align } from "./support/report.ts";
 
 const parts = new Map([
   ["traffic", measureTraffic],
+  ["move", measureMove],
   ["tunnel", measureTunnel],
   ["kernel", measureKernel],
   ["feed", measureFeed],

@@ -1,6 +1,6 @@
 // Compares Docker's own swarm mode and Skep on the same hosts, in alternating rounds. The results are ratios.
 //   npm run bench -- swarm [--rounds 4] [--managers 1] [--workers 4] [--sides docker,skep] [--replicas 1,10,50,100]
-//     [--only create,scale,job,loss,lists] [--json FILE] [--beside COMMIT] [--network] [--reuse]
+//     [--only join,create,scale,job,loss,lists] [--json FILE] [--beside COMMIT] [--network] [--reuse]
 // Each round also starts and removes the same containers with plain engine calls, which is the floor.
 // With `--network`, the services join an overlay network that no node has yet. That has no floor.
 // Each round forms new swarms, so Skep's daemons are seconds old while the engines keep running. With `--reuse`, each side
@@ -48,10 +48,13 @@ const LOSS_REPLICAS = 10;
 const floorBars: Bars = Object.fromEntries(
   sizes
     .filter((size) => size >= 50)
-    .flatMap((size) => ["create", "remove"].map((verb) => [`${verb} ${size}`, { atMost: 1.15 }])),
+    .flatMap((size) =>
+      ["create", "remove"].map((verb) => [`${verb} ${size}`, { atMost: verb === "create" ? 1.05 : 1.15 }]),
+    ),
 );
 /** Skep compared with Docker. */
 const bars: Bars = {
+  join: { atMost: 1 },
   "create 50": { atMost: 1 },
   "scale 5 to 25": { atMost: 1 },
   "job of 7 by 2": { atMost: 0.8 },
@@ -62,6 +65,8 @@ const bars: Bars = {
 type Tell = (measure: string, value: number) => void;
 
 const parts: Readonly<Record<string, (cluster: BenchCluster, tell: Tell) => Promise<void>>> = {
+  // Forming the swarm has measured it.
+  async join() {},
   async create(cluster, tell) {
     for (const replicas of sizes) {
       const { id, tookMs } = await cluster.create(`bench-${replicas}`, replicas);

@@ -79,12 +79,26 @@ export async function measureTraffic(rounds: number): Promise<readonly Figure[]>
   return [
     ...(await compare(paths, trafficRatios, rounds)),
     { what: "DNS", value: await queries(h1, client.enter, rounds), unit: "queries/s", atLeast: 20_000 },
-    {
-      what: "a moved task answers after its start",
-      value: await moveMs(h1, h3, client.enter),
-      unit: "ms",
-      atMost: 200,
-    },
+  ];
+}
+
+/** Each round has a new swarm, so that the task moves to a host that is new to the network. */
+export async function measureMove(rounds: number): Promise<readonly Figure[]> {
+  const times: number[] = [];
+  const floors: number[] = [];
+  while (times.length < rounds) {
+    await using hosts = await startHosts(3);
+    const h1 = hosts.host(1);
+    await startSwarm(hosts);
+    await skep(h1, "network create -d overlay net");
+    const client = await create(h1, "client", h1, []);
+    await create(h1, "server", hosts.host(2), ["-p 8080:80"]);
+    times.push(await moveMs(h1, hosts.host(3), client.enter));
+    floors.push(await plainStartMs(hosts.host(3)));
+  }
+  return [
+    { what: "a moved task answers after its start", value: median(times), rounds: times, unit: "ms", atMost: 200 },
+    { what: "a plain container answers its own host", value: median(floors), rounds: floors, unit: "ms" },
   ];
 }
 
@@ -244,13 +258,25 @@ async function queries(from: Host, enter: readonly string[], rounds: number): Pr
   return median(rates);
 }
 
-/** The task moves to a host that is new to the network. The time includes finding the task and starting ping. */
 async function moveMs(manager: Host, to: Host, enter: readonly string[]): Promise<number> {
   const move = `--constraint-rm node.hostname==h2 --constraint-add node.hostname==${to.name}`;
   await skep(manager, `service update -d --update-order start-first ${move} server`);
-  const { ip, startedMs } = await taskOn(to, "server");
-  await manager.exec([...enter, "busybox", "ping", "-c", "1", ip]);
-  return Date.now() - startedMs;
+  return await answerMs(manager, enter, await taskOn(to, "server"));
+}
+
+/** The floor of a move. The engine sets `StartedAt` before it creates the container's process and its network. */
+async function plainStartMs(host: Host): Promise<number> {
+  await host.docker(["network", "create", "plain"], { to: "engine" });
+  const run = "run -d --network plain --label com.docker.swarm.service.name=plain busybox sleep 3600";
+  const running = host.docker(run.split(" "), { to: "engine" });
+  const [ms] = await Promise.all([taskOn(host, "plain").then((found) => answerMs(host, [], found)), running]);
+  return ms;
+}
+
+/** The time includes finding the container and starting ping. */
+async function answerMs(from: Host, enter: readonly string[], to: { ip: string; startedMs: number }): Promise<number> {
+  await from.exec([...enter, "busybox", "ping", "-c", "1", to.ip]);
+  return Date.now() - to.startedMs;
 }
 
 async function create(manager: Host, name: string, on: Host, more: readonly string[]) {
