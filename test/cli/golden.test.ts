@@ -5,7 +5,7 @@ import { describe, expect, it } from "vitest";
 import { skepFlags } from "../../src/cli/commands/service/container-fields.ts";
 import { rollbackFlags } from "../../src/cli/commands/service/fail-on-rollback.ts";
 import { accessCreateFlags, accessUpdateFlags } from "../../src/cli/commands/service/host-access.ts";
-import { logFlags } from "../../src/cli/commands/service/logs.ts";
+import { logFlags } from "../../src/cli/commands/service/shared-flags.ts";
 import { swapFlags } from "../../src/cli/commands/service/swap.ts";
 import { acmeFlags } from "../../src/cli/commands/swarm/acme.ts";
 import { specFlags } from "../../src/cli/commands/swarm/spec.ts";

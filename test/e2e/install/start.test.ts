@@ -36,3 +36,10 @@ test.each([
   expect(modules.filter((path) => unwanted.test(path))).toEqual([]);
   expect(modules.length).toBeLessThanOrEqual(modulesMax);
 });
+
+test.each([
+  ["compose -f - ps", /\/service\/(logs|exec)\.ts/],
+  ["compose -f - exec web true", /\/service\/logs\.ts|\/gotemplate\//],
+])("%s does not load other commands for their flags", (line, unwanted) => {
+  expect(modulesOf(line).filter((path) => unwanted.test(path))).toEqual([]);
+});

@@ -7,8 +7,7 @@ import { filter } from "../../flags/filter.ts";
 import { type FlagTable, flag } from "../../flags/flag.ts";
 import { positiveDuration } from "../../flags/quantities.ts";
 import { listFormat } from "../../flags/shared.ts";
-import { commandFlags } from "../service/exec.ts";
-import { logFlags } from "../service/logs.ts";
+import { commandFlags, logFlags } from "../service/shared-flags.ts";
 
 export type ComposeCall<F extends FlagTable = Record<never, never>> = Invocation<F & typeof projectFlags>;
 

@@ -4,7 +4,8 @@ import { filtersParam } from "../../client.ts";
 import { verb } from "../../command.ts";
 import { CliError, forEach } from "../../errors.ts";
 import { parseTimeMs } from "../../words.ts";
-import { logFlags, logs as serviceLogs } from "../service/logs.ts";
+import { logs as serviceLogs } from "../service/logs.ts";
+import { logFlags } from "../service/shared-flags.ts";
 import { readHistory } from "./history.ts";
 
 const { follow: _, failed: __, ...flags } = logFlags;

@@ -2,22 +2,11 @@
 import { segment } from "../../client.ts";
 import { type CommandContext, verb } from "../../command.ts";
 import { CliError } from "../../errors.ts";
-import { list, text, toggle } from "../../flags/basic.ts";
-import { checkEnv } from "../../flags/checks.ts";
 import { type FlagValues } from "../../flags/flag.ts";
 import { type Io } from "../../io.ts";
 import { environment } from "./env.ts";
 import { type NewExec, runExec } from "./exec-streams.ts";
-
-export const commandFlags = {
-  env: list("Set environment variables", { short: "e" }, checkEnv),
-  "env-file": list("Read in a file of environment variables", { offers: "files" }),
-  interactive: toggle("Pass STDIN to the command (default true)", { short: "i" }),
-  "no-tty": toggle("Do not allocate a pseudo-TTY", { short: "T" }),
-  tty: toggle("Allocate a pseudo-TTY (default true in a terminal)", { short: "t" }),
-  user: text('Username or UID (format: "<name|uid>[:<group|gid>]")', { short: "u" }),
-  workdir: text("Working directory inside the container", { short: "w" }),
-};
+import { commandFlags } from "./shared-flags.ts";
 
 export const exec = verb({
   name: "exec",

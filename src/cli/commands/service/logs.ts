@@ -4,29 +4,13 @@ import type { RemovedService, Service, Task } from "../../../docker/index.ts";
 import { type CallOptions, type Client, type Query, segment, unlessNotFound } from "../../client.ts";
 import { oneArgument, verb } from "../../command.ts";
 import { CliError } from "../../errors.ts";
-import { list, text, toggle } from "../../flags/basic.ts";
 import type { FlagValues } from "../../flags/flag.ts";
 import { parseTime } from "../../flags/time.ts";
 import { untilInterrupted } from "../../interrupt.ts";
 import type { Io } from "../../io.ts";
 import { logFrames, terminalFrames } from "./log-frames.ts";
 import { lineFormatter } from "./log-lines.ts";
-
-export const logFlags = {
-  details: toggle("Show extra details provided to logs"),
-  failed: toggle("Show the last log lines of tasks that failed in the past week"),
-  follow: toggle("Follow log output", { short: "f" }),
-  grep: list("Only show lines that contain this string (not a regular expression; repeat to match any of several)"),
-  "ignore-case": toggle("Make --grep case-insensitive", { short: "i" }),
-  "no-resolve": toggle("Do not map IDs to Names in output"),
-  "no-task-ids": toggle("Do not include task IDs in output"),
-  "no-trunc": toggle("Do not truncate output"),
-  raw: toggle("Do not neatly format logs"),
-  since: text('Show logs since timestamp (e.g. "2013-01-02T13:23:37Z") or relative (e.g. "42m" for 42 minutes)'),
-  tail: text("Number of lines to show from the end of the logs", { short: "n", shown: '"all"' }),
-  timestamps: toggle("Show timestamps", { short: "t" }),
-  until: text('Show logs before a timestamp (e.g. "2013-01-02T13:23:37Z") or relative (e.g. "42m" for 42 minutes)'),
-};
+import { logFlags } from "./shared-flags.ts";
 
 export type LogFlags = FlagValues<typeof logFlags>;
 

@@ -5,8 +5,9 @@ import { segment } from "../../client.ts";
 import { verb } from "../../command.ts";
 import { CliError } from "../../errors.ts";
 import { text, toggle } from "../../flags/basic.ts";
-import { commandBody, commandFlags } from "./exec.ts";
+import { commandBody } from "./exec.ts";
 import { RunSession } from "./run-session.ts";
+import { commandFlags } from "./shared-flags.ts";
 
 export const run = verb({
   name: "run",

@@ -6,7 +6,8 @@ import { list, oneOf, toggle, uint } from "../../flags/basic.ts";
 import { renderListing } from "../../format.ts";
 import { untilInterrupted } from "../../interrupt.ts";
 import { listingOf } from "../coverage.ts";
-import { logFlags, logQuery } from "../service/logs.ts";
+import { logQuery } from "../service/logs.ts";
+import { logFlags } from "../service/shared-flags.ts";
 
 const pollMs = 1_000;
 const line =

@@ -10,15 +10,8 @@ import { untilInterrupted } from "../../interrupt.ts";
 import { type Io, warn } from "../../io.ts";
 import type { LogFrame } from "../service/log-frames.ts";
 import { type LineOptions, type LogSource, lineFormatter } from "../service/log-lines.ts";
-import {
-  isSearch,
-  type LogFlags,
-  logFlags,
-  logQuery,
-  readLogs,
-  removedServices,
-  warnOfPatterns,
-} from "../service/logs.ts";
+import { isSearch, type LogFlags, logQuery, readLogs, removedServices, warnOfPatterns } from "../service/logs.ts";
+import { logFlags } from "../service/shared-flags.ts";
 import { isOnlyUnreadable, unreadableText } from "../service/unreadable-logs.ts";
 
 interface Line {
