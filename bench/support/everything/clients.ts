@@ -121,10 +121,10 @@ class Swarm {
   /** Each page is loaded anew. `stack` ends the dashboards. */
   async openDashboard(browser: Browser, stack: AsyncDisposableStack): Promise<Client> {
     const open = async (place: Place) => {
-      const ui = stack.adopt(
-        startUi(this.#sockets[place], [], [this.launcher]),
-        async (each) => void (await each.stop()),
-      );
+      const ui = startUi(this.#sockets[place], [], [this.launcher]);
+      stack.defer(async () => {
+        await ui.stop();
+      });
       const { page } = await newPage(browser);
       await page.addInitScript(noteShop);
       await page.goto(await ui.nextAddress());
