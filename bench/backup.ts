@@ -4,6 +4,8 @@
 // --wait: waits for a line of input after the setup, because only the rounds need a quiet machine.
 // --whole: compares a backup of new data, a check and a restore instead, at the first size. It also compares the
 // daemon's memory during backups of that volume and of a volume with a tenth of its size.
+// The floor is the least that Skep's way needs. With changes, that is three calls of restic: for the target's claim, a
+// draft, and its tags. With new data, it is a flushed copy, its backup, and its removal.
 // Exits 1 when a bar is missed.
 
 import { randomBytes } from "node:crypto";
@@ -41,8 +43,8 @@ interface Cost {
   readonly requests: number;
 }
 
-/** Of Skep and of plain restic, by the name of the work. */
-type Round = Record<string, readonly [Cost, Cost]>;
+/** Of Skep, of plain restic and of the floor, by the name of the work. */
+type Round = Record<string, readonly [Cost, Cost, Cost?]>;
 
 /** A swarm that runs one version, with its own storage server. */
 interface Setup extends Version {
@@ -61,7 +63,7 @@ try {
   for (const version of versionsOf(flags.beside)) setups.push(await setUp(version));
   const rows = flags.whole ? [] : await compareChanges(setups);
   if (flags.whole) for (const setup of setups) rows.push(...(await compareWhole(setup)));
-  console.log(`\n${align([["", "Skep", "plain restic", "bar"], ...rows])}`);
+  console.log(`\n${align([["", "Skep", "plain restic", "floor", "bar"], ...rows])}`);
   if (rows.some((row) => row[0]?.startsWith("skep,") && row.at(-1)?.includes("MISSED"))) process.exitCode = 1;
 } finally {
   for (const { hosts } of swarms) await hosts.end();
@@ -82,12 +84,16 @@ async function compareChanges(setups: readonly Setup[]): Promise<string[][]> {
   for (const setup of setups) {
     for (const size of sizes) {
       const name = `of${size}`;
-      const { sh, backUp } = await sidesOf(name, setup);
+      const { sh, plain, backUp } = await sidesOf(name, setup);
+      const skep = () => setup.swarm.skep(`backup run -q ${name}`);
+      // restic gives a new key as much work as the host does in half a second, so no two are made at once.
+      await skep();
+      await sh("restic init; restic -r $RESTIC_REPOSITORY-empty init");
       const path = setup.swarm.pathOf(name);
       // No round reads the unchanged files, so they compress well, which shortens the setup.
       write(path, size, 1, 16_384);
-      await Promise.all([setup.swarm.skep(`backup run -q ${name}`), sh('restic init; restic -q backup "$1"')]);
-      volumes.push({ work: `${setup.name}, 1 % of ${size} MB`, path, size, backUp });
+      await Promise.all([skep(), sh('restic -q backup "$1"')]);
+      volumes.push({ work: `${setup.name}, 1 % of ${size} MB`, path, size, plain, backUp });
     }
   }
   console.log("The setup is done.");
@@ -95,9 +101,14 @@ async function compareChanges(setups: readonly Setup[]): Promise<string[][]> {
   const all: Round[] = [];
   for (let count = 1; count <= rounds; count++) {
     const round: Round = {};
-    for (const { work, path, size, backUp } of volumes) {
+    for (const { work, path, size, plain, backUp } of volumes) {
       write(path, size, 100);
-      round[work] = await backUp();
+      const costs = await backUp();
+      write(path, size, 100);
+      const floor = await plain(`--no-cache --no-lock -r $RESTIC_REPOSITORY-empty snapshots
+        id=$(restic -q backup --json "$1" | sed -n 's/.*"snapshot_id":"\\([0-9a-f]*\\).*/\\1/p')
+        restic -q tag --set=done "\${id:?}"`);
+      round[work] = [...costs, floor];
     }
     console.log(JSON.stringify(round));
     all.push(round);
@@ -121,7 +132,7 @@ async function compareWhole(setup: Setup): Promise<string[][]> {
     ...["manager", "worker"].map((name, at) => {
       const growthMib = (largeMib[at] ?? 0) - (smallMib[at] ?? 0);
       const bar = `<= ${growthMibMax}: ${outcome(growthMib <= growthMibMax)}`;
-      return [`${name}: more MiB than with a tenth`, growthMib.toFixed(0), "", bar];
+      return [`${name}: more MiB than with a tenth`, growthMib.toFixed(0), "", "", bar];
     }),
   ].map(([work, ...cells]) => [`${setup.name}, ${work}`, ...cells]);
 }
@@ -132,8 +143,10 @@ function outcome(isMet: boolean): string {
 
 function costRows(all: readonly Round[], ratioMax: number): string[][] {
   const row = (work: string, unit: keyof Cost): string[] => {
-    const [own = 0, peer = 0] = [0, 1].map((side) => median(all.map((round) => round[work]?.[side]?.[unit] ?? 0)));
-    const figures = [own, peer].map((figure) => figure.toFixed(unit === "seconds" ? 1 : 0));
+    const sides = all[0]?.[work]?.keys().toArray() ?? [];
+    const medians = sides.map((side) => median(all.map((round) => round[work]?.[side]?.[unit] ?? 0)));
+    const [own = 0, peer = 0] = medians;
+    const figures = [0, 1, 2].map((side) => medians[side]?.toFixed(unit === "seconds" ? 1 : 0) ?? "");
     const bar = `${(own / peer).toFixed(2)} <= ${ratioMax}: ${outcome(own <= ratioMax * peer)}`;
     return [`${work}: ${unit}`, ...figures, bar];
   };
@@ -162,17 +175,20 @@ async function sidesOf(name: string, { swarm, target, program }: Setup) {
 async function runRound(name: string, setup: Setup): Promise<Round> {
   const { swarm } = setup;
   const { sh, plain, skep, backUp } = await sidesOf(name, setup);
-  await sh("restic init");
+  await sh("restic init; restic -r $RESTIC_REPOSITORY-floor init");
   await backUp();
   write(swarm.pathOf(name), megabytes, 1);
   const first = await backUp();
+  const floor = await costOf(swarm, `plain-${name}-floor`, () =>
+    sh('cp -a "$1" copy; sync -f copy; restic -q -r $RESTIC_REPOSITORY-floor backup copy; rm -r copy'),
+  );
   // Skep checks only after a backup, so the check costs the difference.
   const [unchecked] = await backUp();
   const checked = await skep("run --check");
   const check = { seconds: checked.seconds - unchecked.seconds, requests: checked.requests - unchecked.requests };
   await sh('restic -q backup "$1"');
   const round: Round = {
-    "backup of new data": first,
+    "backup of new data": [...first, floor],
     "check of all data": [check, await plain("check --read-data")],
     restore: [await skep("restore --as restored --node h2"), await plain("restore latest --target restored")],
   };

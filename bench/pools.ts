@@ -1,8 +1,10 @@
 // Compares a PostgreSQL project in a pool with the same project on the disk itself, and with plain restic, which keeps its
 // cache. Its volume also has 2,000 directories with one file each. The rounds of both sides alternate.
-//   npm run bench -- pools [--megabytes 1000] [--rounds 5] [--only-restic]
-//   npm run bench -- pools --idle 10
+//   npm run bench -- pools [--megabytes 1000] [--rounds 5] [--only backup,deploy,rollback,commits] [--only-restic]
+//   npm run bench -- pools --idle 10 [--seconds 120]
 // --only-restic: leaves out Skep's backups and rollbacks of the project on the disk, which need three times the space.
+// The floor of a backup is a listing of snapshots, as for the target's claim, and then restic's own backup. That of
+// commits is a Btrfs file on a loop device that Skep knows nothing of.
 // --idle: compares the CPU time of two daemons with this many idle projects each, in the smallest pools and without.
 
 import { readdirSync, readFileSync } from "node:fs";
@@ -23,12 +25,18 @@ const { values: flags } = parseArgs({
   options: {
     megabytes: { type: "string", default: "1000" },
     rounds: { type: "string", default: "5" },
+    only: { type: "string", default: "backup,deploy,rollback,commits" },
     "only-restic": { type: "boolean" },
     idle: { type: "string" },
+    seconds: { type: "string", default: "120" },
   },
 });
+const parts = new Set(flags.only.split(","));
+const rounds = Array.from({ length: Number(flags.rounds) }, (_, at) => at + 1);
 const directories = 2_000;
-const idleMs = 120_000;
+const idleMs = Number(flags.seconds) * 1_000;
+/** A new pool gets a second restore point after a minute, and is found unchanged after another. */
+const settleMs = 125_000;
 const timeoutMs = 900_000;
 const bin = dirname(programPath("postgres"));
 /** By measurement, and then by side. */
@@ -47,10 +55,10 @@ if (!found.ok) {
     await host.skep(["swarm", "update", "--dispatcher-heartbeat", "30s"]);
   }
   await (flags.idle ? measureIdle(hosts, Number(flags.idle)) : measureProjects(hosts));
-  const sides = ["local", "off", "restic"];
+  const sides = ["local", "off", "restic", "floor"];
   const cellOf = (values?: number[]) => (values ? median(values).toFixed(2) : "");
   const rows = [...results].map(([what, by]) => [what, ...sides.map((side) => cellOf(by.get(side)))]);
-  console.log(align([["", "pool", "disk", "restic"], ...rows]));
+  console.log(align([["", "pool", "disk", "restic", "floor"], ...rows]));
 }
 
 function note(what: string, side: string, value: number): void {
@@ -63,13 +71,25 @@ async function measureProjects(hosts: Hosts): Promise<void> {
   const host = hosts.host(1);
   const pool = new PooledProject(host, "local");
   const disk = new PooledProject(host, "off");
-  const saved = flags["only-restic"] ? [pool] : [pool, disk];
-  const rounds = Array.from({ length: Number(flags.rounds) }, (_, at) => at + 1);
-  for (const project of [pool, disk]) await deploy(project, 0);
+  const projects = [pool, disk] as const;
+  for (const project of projects) await deploy(project, 0);
   await pool.untilPooled(1);
   // Most files repeat their first bytes, so that the repositories stay small.
-  await Promise.all([pool, disk].map((project) => writeFiles(project, 1, 4_096)));
+  const fill = () => Promise.all(projects.map((project) => writeFiles(project, 1, 4_096)));
+  if (parts.isSubsetOf(new Set(["commits"]))) await fill();
+  else await measureBackups(hosts, projects, fill);
+  if (parts.has("commits")) await measureCommits([...projects, await deployOnPlainBtrfs(host)]);
+}
 
+/** `fill` writes the projects' files. */
+async function measureBackups(
+  hosts: Hosts,
+  [pool, disk]: readonly [PooledProject, PooledProject],
+  fill: () => Promise<unknown>,
+): Promise<void> {
+  const { host } = pool;
+  const saved = flags["only-restic"] ? [pool] : [pool, disk];
+  const roundsOf = (part: string) => (parts.has(part) ? rounds : []);
   const { url, env, envFile } = await StorageServer.start(hosts).then((server) => server.startRest());
   const own = { RESTIC_REPOSITORY: `${url}/plain`, RESTIC_PASSWORD: "plain", RESTIC_CACHE_DIR: "/srv/cache" };
   let cpuSeconds = 0;
@@ -89,10 +109,14 @@ async function measureProjects(hosts: Hosts): Promise<void> {
   const backUp = ({ name }: PooledProject) => run(...skepProgram, "backup", "run", `${name}_rows`);
   if (flags["only-restic"]) await deploy(disk, 0, { "skep.backup": "off" });
   await host.skep(["backup", "init", url, "--env-file", envFile], { timeoutMs });
+  // restic gives a new key as much work as the host does in half a second, so no two are made at once.
+  for (const project of saved) await backUp(project);
   await restic("init");
+  await restic("-r", `${url}/empty`, "init");
+  await fill();
   await Promise.all([restic("backup", disk.volumePath), ...saved.map(backUp)]);
 
-  for (const _ of rounds) {
+  for (const _ of roundsOf("backup")) {
     for (const project of [pool, disk]) await writeFiles(project, 100);
     for (const project of saved) {
       const said = await timed("backup with 1% changed, s", project.name, host, () => backUp(project));
@@ -102,16 +126,21 @@ async function measureProjects(hosts: Hosts): Promise<void> {
     }
     await timed("backup with 1% changed, s", "restic", host, () => restic("backup", disk.volumePath));
     note("the same, CPU s", "restic", cpuSeconds);
+    await writeFiles(disk, 100);
+    const listThenSave = `"$0" -q --no-cache --no-lock -r ${url}/empty snapshots && "$0" -q backup "$1"`;
+    await timed("backup with 1% changed, s", "floor", host, () =>
+      run("sh", "-c", listThenSave, programPath("restic"), disk.volumePath),
+    );
   }
   let release = 0;
-  for (const _ of rounds)
+  for (const _ of roundsOf("deploy"))
     for (const project of saved)
       for (const point of ["off", "on"]) {
         await writeFiles(project, 100);
         const migrate = () => deploy(project, ++release, { "skep.restore-point": point });
         await timed(`deploy with 1% changed, restore point ${point}, s`, project.name, host, migrate);
       }
-  for (const round of rounds) {
+  for (const round of roundsOf("rollback")) {
     for (const project of saved) {
       await deploy(project, ++release);
       const startTime = `${bin}/psql -At -U postgres -h ${project.volumePath} -c "select pg_postmaster_start_time()"`;
@@ -133,10 +162,9 @@ async function measureProjects(hosts: Hosts): Promise<void> {
     await timed("rollback --data until it serves, s", "restic", host, restore);
     await host.exec(["rm", "-r", "/srv/restored"], { timeoutMs });
   }
-  await measureCommits([pool, disk], rounds);
 }
 
-async function measureCommits(projects: readonly PooledProject[], rounds: readonly number[]): Promise<void> {
+async function measureCommits(projects: readonly PooledProject[]): Promise<void> {
   const pgbench = (project: PooledProject, options: string) =>
     project.sh(`${bin}/pgbench -h ${project.volumePath} -U postgres ${options} postgres`);
   for (const project of projects) await pgbench(project, "-i -q -s 2");
@@ -146,6 +174,16 @@ async function measureCommits(projects: readonly PooledProject[], rounds: readon
         const said = await pgbench(project, `-n -N -T 3 -c ${clients}`);
         note(`pgbench -c ${clients}, per s`, project.name, Number(/tps = ([\d.]+)/.exec(said)?.[1]));
       }
+}
+
+/** The volume's directory is a mount point, which the engine takes as it is. */
+async function deployOnPlainBtrfs(host: Host): Promise<PooledProject> {
+  const project = new PooledProject(host, "floor");
+  await project.sh(`fallocate -l 1500M image; mkfs.btrfs -q -K -m single image; mkdir -p ${project.volumePath}
+    device=$(losetup --find --show --direct-io=on image)
+    mount -o noatime,nodiscard $device ${project.volumePath}; losetup --detach $device`);
+  await deploy(project, 0, { "skep.snapshots": "off", "skep.backup": "off" });
+  return project;
 }
 
 async function deploy(project: PooledProject, release: number, labels: object = {}): Promise<void> {
@@ -193,11 +231,13 @@ async function measureIdle(hosts: Hosts, count: number): Promise<void> {
     { side: "local", host: hosts.host(1) },
     { side: "off", host: hosts.host(2) },
   ] as const;
-  for (let at = 0; at < count; at++)
-    for (const { side, host } of sides)
-      await new PooledProject(host, `idle${at}`).up(side, { command: ["sleep", "9999"], volumes: ["rows:/d"] });
-  await new PooledProject(hosts.host(1), `idle${count - 1}`).untilPooled(1);
-  await sleep(idleMs / 4);
+  const app = { command: ["sleep", "9999"], volumes: ["rows:/d"] };
+  const names = Array.from({ length: count }, (_, at) => `idle${at}`);
+  await Promise.all(
+    sides.flatMap(({ side, host }) => names.map((name) => new PooledProject(host, name).up(side, app))),
+  );
+  for (const name of names) await new PooledProject(hosts.host(1), name).untilPooled(1);
+  await sleep(settleMs);
   const before = sides.map(({ host }) => cpuMsOf(host));
   await sleep(idleMs);
   for (const [at, { side, host }] of sides.entries())
