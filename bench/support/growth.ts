@@ -17,6 +17,8 @@ const stallMsMax = 200;
 const commandMs = 600_000;
 /** Longer than the leader reuses a scan for problems. */
 const pauseMs = 1_500;
+/** By then the last release has converged, so a rollback can return to it. */
+const monitoredMs = 7_000;
 /** By then the daemon has written its last delay. */
 const lagLineMs = 300;
 const image = "busybox:latest";
@@ -27,6 +29,8 @@ interface Command {
   /** The services in its Compose file, given the size. */
   readonly services?: (size: number) => number;
   readonly variable?: string;
+  /** Absent: `pauseMs`. */
+  readonly waitMs?: number;
   readonly growthMax?: number;
   readonly msMax?: number;
 }
@@ -66,7 +70,7 @@ const cases: Readonly<Record<string, Case>> = {
     commands: [
       { line: up, services: (size) => size, growthMax: 12 },
       { line: dryUp, services: (size) => size, variable: "changed" },
-      { line: up, services: (size) => size, variable: "changed" },
+      { line: up, services: (size) => size, variable: "changed", waitMs: monitoredMs },
       { line: "stack rollback --yes shop" },
       { line: "compose down", services: (size) => size },
     ],
@@ -110,9 +114,12 @@ async function costsOf({ program }: Version, { sizes, replicas, commands }: Case
   try {
     await manager.http.ok("POST", "/swarm/init", { body: { ListenAddr: manager.addr, AdvertiseAddr: manager.addr } });
     await fill(manager, replicas === undefined ? 1 : size, replicas ?? 1);
-    const costOf = async ({ line, services, variable = "" }: Command, isWatched: boolean): Promise<Cost> => {
+    const costOf = async (
+      { line, services, variable = "", waitMs = pauseMs }: Command,
+      isWatched: boolean,
+    ): Promise<Cost> => {
       if (services) writeFileSync(join(cwd, "compose.yaml"), composeFile(services(size), variable));
-      await delay(pauseMs);
+      await delay(waitMs);
       const sinceMs = Date.now();
       const beforeMs = cpuMsOf(manager.pid);
       const options = { cwd, env, timeout: commandMs, maxBuffer: 2 ** 28 };
