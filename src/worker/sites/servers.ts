@@ -91,5 +91,8 @@ function protocolOptions({ isH2c, speaksTls }: ProxyRoute): string {
 
 /** Adds the lines that count the backend's errors and time its responses. */
 function measured([name, lines]: Backend, { isH2c }: ProxyRoute): Backend {
-  return [name, [...(isH2c ? grpcErrorLines(name) : []), ...lines, ...timingLines(name)]];
+  const all = [...(isH2c ? grpcErrorLines(name) : []), ...lines, ...timingLines(name)];
+  // HAProxy chooses the server last, and warns of each request rule that is written below a choice.
+  const isChoice = (line: string): boolean => line.startsWith("use-server ");
+  return [name, [...all.filter((line) => !isChoice(line)), ...all.filter(isChoice)]];
 }

@@ -10,7 +10,7 @@ import { route, rulesOf, site } from "./support.ts";
 const addresses = { listen: ["0.0.0.0"], httpPort: 80, httpsPort: 443, balancer: "192.0.2.2", source: "192.0.2.1" };
 const facts = { ...addresses, version: 206, patch: 12, hasLua: true, threads: 1, connectionsMax: 100, placeholder: "" };
 
-// After a change, `npx vitest run -u test/worker/sites/config.test.ts` writes the directory again.
+// After a change, `npx vitest run test/worker/sites/config.test.ts -u` writes the directory again.
 test("the folder example has the files of a shop with an API, canaries, a redirect and a wildcard", async () => {
   const web = route(61_000, { isPlain: false, canary: { port: 61_001, share: 0.05 } });
   const api = route(61_002, { isPlain: false, serviceId: "api", path: "/api", isH2c: true });

@@ -1,9 +1,10 @@
 import { describe, expect, test } from "vitest";
+import { check, processesOf } from "../../../../src/worker/sites/host/program.ts";
 import { summed } from "../../../../src/worker/sites/requests.ts";
 import { ResponseTimer } from "../../../../src/worker/sites/timing.ts";
 import { needs } from "../../../support/programs.ts";
-import { route, site } from "../support.ts";
-import { startProxy, startTask } from "./support.ts";
+import { route, rulesOf, site } from "../support.ts";
+import { installedBuild, never, startProxy, startTask } from "./support.ts";
 
 describe(...needs(["haproxy"], "the real proxy"), () => {
   test("shows one slow answer at once, after many quick answers", async () => {
@@ -26,6 +27,20 @@ describe(...needs(["haproxy"], "the real proxy"), () => {
     const totalMs = await timed(1, 200);
     expect(totalMs).toBeGreaterThan(190);
     expect(totalMs).toBeLessThanOrEqual(Date.now() - fromMs + 1);
+  });
+
+  test("warns of nothing in the backends that choose a server by rule", async () => {
+    const { serve, root } = await startProxy();
+    const routes = [
+      route(61_000, { retriesGets: true, canary: { port: 61_001, share: 0.5 } }),
+      route(61_002, { serviceId: "api", path: "/api", isH2c: true }),
+    ];
+    await serve([site("a.test", routes)], { rules: [rulesOf("web", { isSticky: true })] });
+    const [directory] = (await processesOf(root)).values();
+    expect(await check(await installedBuild(), directory, never)).toEqual({
+      isOk: true,
+      output: expect.not.stringContaining("WARNING"),
+    });
   });
 });
 
