@@ -233,15 +233,17 @@ onRealHosts(...needs(["btrfs", "restic", "rclone", "rsync", "git"], "pools", { t
         await shop.skep("compose down");
         const asRoot = (script: string) =>
           `run --rm -u 0 -v still_rows:/d ${busybox.name} sh -c`.split(" ").concat(script);
+        const empty = asRoot("rm -rf /d/*");
         const commands = [
           asRoot("echo other > /d/log; chmod 0 /d/log; chown 5 /d /d/log"),
           asRoot("dd if=/dev/zero of=/d/log bs=1 count=2 conv=notrunc"),
-          asRoot("rm -rf /d/*"),
+          empty,
           ["volume", "prune", "--all", "--force", "--filter", "label=com.docker.stack.namespace=still"],
           ["volume", "rm", "--force", "still_rows"],
         ];
         const [sequence = []] = await fc.sample(fc.shuffledSubarray(commands, { minLength: commands.length }), 1);
-        for (const command of sequence) {
+        // A write may follow the deletion, so the volume is emptied again at the end.
+        for (const command of [...sequence, empty]) {
           await host.docker(command, { to: "engine", mayFail: command[0] === "volume" });
           expect(await describe(), sequence.join("\n")).toBe(before);
         }
