@@ -26,7 +26,6 @@ import {
 import { keyOf, type PauseWriters, type PoolMember } from "../pools.ts";
 import type { Phase } from "../repairs.ts";
 import { type Space, sizeFor, spareBytesOf } from "../space.ts";
-import { IdleCheck } from "./idle-check.ts";
 import { addUnit, createImage, mountImage, removeImage, removeUnit, shell } from "./image.ts";
 import { SpaceWatch } from "./space-watch.ts";
 
@@ -73,7 +72,6 @@ export class Pool {
   /** The ids of the points that are being read, once for each reader. */
   readonly #read: string[] = [];
   readonly #watch: SpaceWatch;
-  readonly #idle = new IdleCheck(this);
   #manifest: Manifest | undefined;
 
   constructor(directory: string, manifest: Manifest | undefined, log: Log, pauseWriters?: PauseWriters) {
@@ -221,7 +219,7 @@ export class Pool {
   async hasChanged(pointId?: string): Promise<boolean> {
     // Without `pointId`, the newest point is compared.
     const newest = (await this.points()).findLast(({ id }) => id === (pointId ?? id));
-    return !(await this.#idle.equals(newest?.id ?? "", () => this.#equals(newest)));
+    return !(await this.#equals(newest));
   }
 
   /** Flushes the pool, so that a snapshot is quick. Throws if there is no space for one, or it would be incomplete. */
