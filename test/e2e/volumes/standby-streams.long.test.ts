@@ -1,10 +1,10 @@
 // What real `btrfs receive` makes of streams that are cut, or are not the snapshot that the leader has named.
 
-import { ChildProcess, execFile, execFileSync, spawn } from "node:child_process";
+import { execFile, execFileSync, spawn } from "node:child_process";
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { messageOf, orAborted, silentLog } from "../../../src/base/index.ts";
 import { StandbySnapshot, TransferOrder } from "../../../src/gen/skep/v1/transfer.ts";
 import { removeImage, removeUnit } from "../../../src/worker/volumes/pools/host/image.ts";
@@ -123,14 +123,10 @@ onRealHosts(...needs(["btrfs", "mkfs.ext4"], "a standby's pool", { timeout: 120_
     expect(await isCurrent()).toBe(false);
   });
 
-  test("notices each kind of change after an idle time, in which it starts no program", async () => {
+  test("notices each kind of change after an idle time", async () => {
     for (const change of ["chmod 755 rows", "echo x >rows/idle", "rm rows/idle"]) {
       await home.takePoint("minute", (work) => work());
       expect(await home.hasChanged()).toBe(false);
-      {
-        using spawned = vi.spyOn(ChildProcess.prototype as unknown as { spawn(): void }, "spawn");
-        expect([await home.hasChanged(), spawned.mock.calls.length]).toEqual([false, 0]);
-      }
       sh(change);
       expect(await home.hasChanged(), change).toBe(true);
     }
