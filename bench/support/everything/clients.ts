@@ -118,7 +118,7 @@ class Swarm {
     ];
   }
 
-  /** Each page is loaded anew. `stack` ends the dashboards. */
+  /** Each measurement reloads its page. Disposing of `stack` stops the dashboards. */
   async openDashboard(browser: Browser, stack: AsyncDisposableStack): Promise<Client> {
     const open = async (place: Place) => {
       const ui = startUi(this.#sockets[place], [], [this.launcher]);

@@ -96,7 +96,7 @@ export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
   readonly #facts = new Map<string, AskedFacts>();
   /** The volumes whose home has changed since the last scan. */
   readonly #rehomed = new Set<string>();
-  /** Whether a node or the cluster has changed since then. */
+  /** Whether the next scan must cover all services, because a node or the cluster has changed. */
   #concernsAll = false;
   #nextScanMs = Number.NEGATIVE_INFINITY;
 

@@ -44,7 +44,7 @@ export function programDirectories(): readonly string[] {
   return [...pathDirectories(), "/usr/local/sbin", "/usr/sbin"];
 }
 
-/** Rejects with the remedy. It does not run the `known` program again. */
+/** Rejects with an error that says how to fix it. It does not run the `known` program again. */
 export async function findProgram(
   directories: readonly string[],
   signal: AbortSignal,

@@ -1,5 +1,5 @@
 // A number in sysfs that is read several times a second. Opening the file costs four times as much as reading it, and
-// the kernel computes the value anew for each read from offset 0. An open file does not keep a pool from its unmount.
+// the kernel recomputes the value for each read from offset 0. An open file does not prevent unmounting the pool.
 
 import { closeSync, openSync, readSync } from "node:fs";
 
