@@ -219,7 +219,11 @@ export class Pool {
   async hasChanged(pointId?: string): Promise<boolean> {
     // Without `pointId`, the newest point is compared.
     const newest = (await this.points()).findLast(({ id }) => id === (pointId ?? id));
-    return !(await this.#equals(newest));
+    // The command flushes the pool, and ends its output with the last transaction that has changed the subvolume.
+    const script = 'for path; do btrfs subvolume find-new "$path" 9000000000000000000; done';
+    const said = await shell(this.mountPath, script, this.live, ...(newest ? [this.pathOf(newest)] : []));
+    const [live, saved] = [...said.matchAll(/marker was (\d+)/g)].map(([, number]) => Number(number));
+    return live === undefined || saved === undefined || live > saved;
   }
 
   /** Flushes the pool, so that a snapshot is quick. Throws if there is no space for one, or it would be incomplete. */
@@ -274,14 +278,6 @@ export class Pool {
   hold({ id }: Point): Disposable {
     this.#read.push(id);
     return { [Symbol.dispose]: () => void this.#read.splice(this.#read.indexOf(id), 1) };
-  }
-
-  async #equals(point: Point | undefined): Promise<boolean> {
-    // The command flushes the pool, and ends its output with the last transaction that has changed the subvolume.
-    const script = 'for path; do btrfs subvolume find-new "$path" 9000000000000000000; done';
-    const said = await shell(this.mountPath, script, this.live, ...(point ? [this.pathOf(point)] : []));
-    const [live, saved] = [...said.matchAll(/marker was (\d+)/g)].map(([, number]) => Number(number));
-    return live !== undefined && saved !== undefined && live <= saved;
   }
 
   async #create(): Promise<void> {

@@ -4,7 +4,6 @@
 // restore points and the standby's snapshots would take turns for ever, each seeing the other as a write. If `live` has
 // not changed since its newest restore point, that point is therefore compared with the snapshot.
 
-import { IdleCheck, type StampedPool } from "../../pools/host/idle-check.ts";
 import { shell } from "../../pools/host/image.ts";
 import type { Point } from "../../pools/points.ts";
 
@@ -20,26 +19,29 @@ const script = `generation() { btrfs subvolume find-new "$1" 9000000000000000000
     case $difference in snapshot*) [ "$(echo "$difference" | wc -l)" -gt 1 ] || echo same; esac
   fi`;
 
-export interface CheckedPool extends StampedPool {
+export interface CheckedPool {
   readonly mountPath: string;
+  /** Stays the same while nothing writes to the pool. Undefined: that cannot be told at the moment. */
+  readonly idleStamp: string | undefined;
   points(): Promise<readonly Point[]>;
   pathOf(point: Point): string;
 }
 
 export class ChangeCheck {
   readonly #pool: CheckedPool;
-  readonly #idle: IdleCheck;
+  /** The snapshot that was last found current, with the pool's stamp before that check. */
+  #current: { readonly uuid: string; readonly stamp: string | undefined } | undefined;
 
   constructor(pool: CheckedPool) {
     this.#pool = pool;
-    this.#idle = new IdleCheck(pool);
   }
 
-  isCurrent(path: string, uuid: string): Promise<boolean> {
-    return this.#idle.equals(uuid, async () => {
-      const point = (await this.#pool.points()).at(-1);
-      const said = await shell(this.#pool.mountPath, script, path, point ? this.#pool.pathOf(point) : "");
-      return said.trim() === "same";
-    });
+  async isCurrent(path: string, uuid: string): Promise<boolean> {
+    const stamp = this.#pool.idleStamp;
+    if (stamp !== undefined && this.#current?.uuid === uuid && this.#current.stamp === stamp) return true;
+    const point = (await this.#pool.points()).at(-1);
+    const said = await shell(this.#pool.mountPath, script, path, point ? this.#pool.pathOf(point) : "");
+    this.#current = said.trim() === "same" ? { uuid, stamp } : undefined;
+    return this.#current !== undefined;
   }
 }
