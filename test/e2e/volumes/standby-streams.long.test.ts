@@ -2,6 +2,7 @@
 
 import { execFile, execFileSync, spawn } from "node:child_process";
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statfsSync, writeFileSync } from "node:fs";
+import { open } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -121,6 +122,21 @@ onRealHosts(...needs(["btrfs", "mkfs.ext4"], "a standby's pool", { timeout: 120_
     expect(await isCurrent()).toBe(false);
     await home.takePoint("minute", (work) => work());
     expect(await isCurrent()).toBe(false);
+  });
+
+  test("notices a change right after a snapshot of a file that is deleted, but still open", async () => {
+    const path = join(home.live, "rows/open");
+    await using _file = await open(path, "w");
+    rmSync(path);
+    sh("touch rows/first rows/second");
+    await home.takePoint("minute", async (work) => {
+      await work();
+      sh("rm rows/first");
+    });
+    expect(await home.hasChanged()).toBe(true);
+    const snapshot = StandbySnapshot.fromPartial({ epoch: 1, sequence: 10, uuid: "open" });
+    sh(`btrfs -q subvolume snapshot -r . ${home.snapshots.pathOf(snapshot)}; rm rows/second`);
+    expect(await home.snapshots.isCurrent(snapshot)).toBe(false);
   });
 
   test("notices each kind of change after an idle time", async () => {

@@ -26,6 +26,7 @@ import {
 import { keyOf, type PauseWriters, type PoolMember } from "../pools.ts";
 import type { Phase } from "../repairs.ts";
 import { type Space, sizeFor, spareBytesOf } from "../space.ts";
+import { currentSnapshots } from "./generations.ts";
 import { addUnit, createImage, mountImage, removeImage, removeUnit, shell } from "./image.ts";
 import { SpaceWatch } from "./space-watch.ts";
 
@@ -216,14 +217,10 @@ export class Pool {
     return join(this.mountPath, "points", pointName(point));
   }
 
+  /** Without `pointId`, the newest point is compared. */
   async hasChanged(pointId?: string): Promise<boolean> {
-    // Without `pointId`, the newest point is compared.
-    const newest = (await this.points()).findLast(({ id }) => id === (pointId ?? id));
-    // The command flushes the pool, and ends its output with the last transaction that has changed the subvolume.
-    const script = 'for path; do btrfs subvolume find-new "$path" 9000000000000000000; done';
-    const said = await shell(this.mountPath, script, this.live, ...(newest ? [this.pathOf(newest)] : []));
-    const [live, saved] = [...said.matchAll(/marker was (\d+)/g)].map(([, number]) => Number(number));
-    return live === undefined || saved === undefined || live > saved;
+    const point = (await this.points()).findLast(({ id }) => id === (pointId ?? id));
+    return !point || !(await currentSnapshots(this.mountPath)).has(this.pathOf(point));
   }
 
   /** Flushes the pool, so that a snapshot is quick. Throws if there is no space for one, or it would be incomplete. */

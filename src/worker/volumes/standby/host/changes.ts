@@ -4,20 +4,9 @@
 // restore points and the standby's snapshots would take turns for ever, each seeing the other as a write. If `live` has
 // not changed since its newest restore point, that point is therefore compared with the snapshot.
 
+import { currentSnapshots } from "../../pools/host/generations.ts";
 import { shell } from "../../pools/host/image.ts";
 import type { Point } from "../../pools/points.ts";
-
-/**
- * Prints `same` if `live`, the pool's current files, equals the snapshot `$1`. `$2` is the newest restore point, if
- * any. `find-new` flushes the pool, and ends its output with the generation. An empty difference has one command.
- */
-const script = `generation() { btrfs subvolume find-new "$1" 9000000000000000000 | sed -n 's/.*marker was //p'; }
-  live=$(generation live)
-  if [ "$live" -le "$(generation "$1")" ]; then echo same
-  elif [ -n "$2" ] && [ "$live" -le "$(generation "$2")" ]; then
-    difference=$(btrfs -q send --no-data -p "$1" "$2" | btrfs receive --dump | head -n 2)
-    case $difference in snapshot*) [ "$(echo "$difference" | wc -l)" -gt 1 ] || echo same; esac
-  fi`;
 
 export interface CheckedPool {
   readonly mountPath: string;
@@ -39,9 +28,19 @@ export class ChangeCheck {
   async isCurrent(path: string, uuid: string): Promise<boolean> {
     const stamp = this.#pool.idleStamp;
     if (stamp !== undefined && this.#current?.uuid === uuid && this.#current.stamp === stamp) return true;
-    const point = (await this.#pool.points()).at(-1);
-    const said = await shell(this.#pool.mountPath, script, path, point ? this.#pool.pathOf(point) : "");
-    this.#current = said.trim() === "same" ? { uuid, stamp } : undefined;
+    this.#current = (await this.#equals(path)) ? { uuid, stamp } : undefined;
     return this.#current !== undefined;
+  }
+
+  async #equals(snapshot: string): Promise<boolean> {
+    const { mountPath } = this.#pool;
+    const newest = (await this.#pool.points()).at(-1);
+    const point = newest && this.#pool.pathOf(newest);
+    const current = await currentSnapshots(mountPath);
+    if (current.has(snapshot)) return true;
+    if (!point || !current.has(point)) return false;
+    const difference = 'btrfs -q send --no-data -p "$1" "$2" | btrfs receive --dump | head -n 2';
+    // An empty difference has one command.
+    return /^snapshot.*\n$/.test(await shell(mountPath, difference, snapshot, point));
   }
 }
