@@ -25,12 +25,14 @@ export interface Client {
 
 const oneWayMs = 25;
 const withinMs = 600_000;
-/** Resolves with the time from the start of the navigation until a frame that shows `shop` is painted. */
-const noteShop = `window.shown = new Promise(function look(resolve) {
-  requestAnimationFrame(() =>
-    document.querySelector("main")?.textContent.includes("shop")
-      ? setTimeout(() => resolve(performance.now()))
-      : look(resolve));
+/** Resolves with the time from the start of the navigation until a frame that names a stack is painted. */
+const noteShop = `window.shown = new Promise(function look(resolve, reject) {
+  requestAnimationFrame(() => {
+    const text = document.querySelector("main")?.textContent;
+    if (text?.includes("shop")) setTimeout(() => resolve(performance.now()));
+    else if (performance.now() > 60000) reject(new Error(location.hash + " names no stack: " + text));
+    else look(resolve, reject);
+  });
 })`;
 
 export async function startSides(hosts: Hosts, versions: readonly Version[]) {

@@ -39,9 +39,10 @@ export const blog: Stack = {
   file: JSON.stringify({ name: "blog", services: { web: server, worker: server, cache: server } }),
 };
 
+/** Each name contains "shop", so that a page which lists only some of the stacks is recognized as loaded. */
 export function drawStacks(seed: number, count: number): readonly Stack[] {
   const random = new SeededRandom(seed);
-  return Array.from({ length: count }, (_, at) => drawStack(random, `${word(random)}${at}`));
+  return Array.from({ length: count }, (_, at) => drawStack(random, `${word(random)}shop${at}`));
 }
 
 /** A third of the services have a task, so that both sides fit on one small machine. */
