@@ -27,7 +27,7 @@ function loadCli() {
   return loadArchive(cli, {
     compilerFor: require("./code-cache.js").cachingCompiler,
     // These are slow to load, and most commands need none of them.
-    deferred: ["node:child_process", "node:crypto", "node:https", "node:readline"],
+    deferred: ["node:child_process", "node:crypto", "node:fs/promises", "node:https", "node:readline"],
   });
 }
 

@@ -1,13 +1,17 @@
 // A command that is loaded separately behaves as it does among all commands.
 import { expect, test } from "vitest";
-import { nouns } from "../../src/cli/commands/index.ts";
-import { frequentCommands, loadCommands } from "../../src/cli/commands/load.ts";
+import { nouns, topVerbs } from "../../src/cli/commands/index.ts";
+import { loadCommands, loaders } from "../../src/cli/commands/load.ts";
 
-test.each([...frequentCommands.keys()])("%s has the same definition", async (line) => {
+test.each([...nouns, ...topVerbs])("$name is loaded without the others", async (command) => {
+  const loaded = await loadCommands([command.name]);
+  expect([...loaded.nouns, ...loaded.topVerbs]).toEqual([command]);
+});
+
+test.each([...loaders.keys()].filter((line) => line.includes(" ")))("%s has the same definition", async (line) => {
   const [first, second] = line.split(" ");
-  const noun = nouns.find(({ name }) => name === first);
-  const expected = second ? { ...noun, about: "", verbs: noun?.verbs.filter(({ name }) => name === second) } : noun;
-  expect((await loadCommands(line.split(" "))).nouns).toEqual([expected]);
+  const verbs = nouns.find(({ name }) => name === first)?.verbs.filter(({ name }) => name === second);
+  expect((await loadCommands(line.split(" "))).nouns).toEqual([{ name: first, about: "", verbs }]);
 });
 
 test.each([[[]], [["servce", "ls"]], [["service ls"]], [["constructor"]], [["__complete", "service"]]])(
