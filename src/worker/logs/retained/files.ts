@@ -133,12 +133,18 @@ export class RetainedFiles {
     return this.replace(() => false, { ...origin, fromMs, toMs, loss });
   }
 
-  /** Deletes files and gaps, and leaves only the given gap for them. Never rejects. */
+  /**
+   * Deletes files and gaps, and leaves only the given gap for them. Never rejects. Each removed container causes several
+   * calls, so this leaves the rest of the directory to the next sweep.
+   */
   replace(isUnwanted: (each: Segment) => boolean, gap?: Origin & Span): Promise<void> {
     return this.#inTurn(async () => {
-      this.#segments = this.#segments.filter((each) => !isUnwanted(each));
-      if (gap) this.#segments.push({ ...this.#newSegment(gap, whole(gap.fromMs), whole(gap.toMs)), loss: gap.loss });
-      await this.#sweep();
+      const unwanted = this.#segments.filter(isUnwanted);
+      const added =
+        gap && this.isOn ? [{ ...this.#newSegment(gap, whole(gap.fromMs), whole(gap.toMs)), loss: gap.loss }] : [];
+      this.#segments = [...this.#segments.filter((each) => !isUnwanted(each)), ...added];
+      for (const each of added) this.#ageOf(each);
+      await this.#changeDirectory(added.map(nameOf), unwanted.map(nameOf));
     }).catch(() => undefined);
   }
 
@@ -179,6 +185,12 @@ export class RetainedFiles {
     await disk.rename(oldPath, this.#pathOf(nameOf(after)));
     const at = this.#segments.indexOf(before);
     this.#segments.splice(at < 0 ? this.#segments.length : at, 1, after);
+    this.#ageOf(after);
+  }
+
+  /** The first call for a segment's time starts its clock, so it follows each write. */
+  #ageOf({ number, toMs }: Segment): number {
+    return this.#ages.of(`${number}`, toMs);
   }
 
   /** `growing` is a segment as it will be after a write. Returns whether the bounds keep it. */
@@ -194,8 +206,7 @@ export class RetainedFiles {
     const stored = this.#segments.find(({ number }) => number === growing?.number);
     const planned = this.#segments.map((each) => (growing && each === stored ? growing : each));
     if (growing && !stored) planned.push(growing);
-    const isExpired = ({ number, toMs }: Segment): boolean => this.#ages.of(`${number}`, toMs) > retentionMs;
-    const kept = withinBounds(planned, space, isExpired);
+    const kept = withinBounds(planned, space, (each) => this.#ageOf(each) > retentionMs);
     // The oldest gaps beyond the limit are forgotten, so the node vouches only for the time after them.
     const forgotten = new Set(kept.filter(({ loss }) => loss).slice(0, -gapsMax));
     for (const { toMs } of forgotten) this.#beganMs = Math.max(this.#beganMs, Math.min(toMs, this.#clock.now()));
@@ -221,18 +232,21 @@ export class RetainedFiles {
     return Math.min(bytesMax, this.bytes - lackingBytes);
   }
 
-  /** Creates the empty files first, so that a crash loses no gap. A failure of that must not keep space from being freed. */
   async #matchDirectory(wantedNames: readonly string[]): Promise<void> {
-    const { disk, path } = this.#directory;
     const wanted = new Set(wantedNames);
-    const names = new Set(await disk.list(path));
-    const added = wanted.difference(names);
+    const names = new Set(await this.#directory.disk.list(this.#directory.path));
+    await this.#changeDirectory([...wanted.difference(names)], [...names.difference(wanted)]);
+  }
+
+  /** Creates the empty files first, so that a crash loses no gap. A failure of that must not keep space from being freed. */
+  async #changeDirectory(added: readonly string[], removed: readonly string[]): Promise<void> {
+    const { disk, path } = this.#directory;
     try {
-      if (added.size > 0) await disk.makeDirectory(path);
+      if (added.length > 0) await disk.makeDirectory(path);
       for (const name of added) await (await disk.open(this.#pathOf(name), { create: true })).close();
-      if (added.size > 0) await disk.syncDirectory(path);
+      if (added.length > 0) await disk.syncDirectory(path);
     } finally {
-      for (const name of names.difference(wanted)) await disk.remove(this.#pathOf(name));
+      for (const name of removed) await disk.remove(this.#pathOf(name));
     }
   }
 
