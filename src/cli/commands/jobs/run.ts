@@ -10,7 +10,7 @@ import { untilInterrupted } from "../../interrupt.ts";
 import { fullHints } from "../../progress/hint-styles.ts";
 import { HintWatcher } from "../../progress/hints.ts";
 import { ProgressView } from "../../progress/render.ts";
-import { pollMs, retryDuringOutage } from "../../progress/wait.ts";
+import { retryDuringOutage, shortPollMs } from "../../progress/wait.ts";
 import { repeatsText } from "./attempts-text.ts";
 import { readHistory } from "./history.ts";
 
@@ -48,7 +48,7 @@ export const run = verb({
 async function untilEnded(name: string, number: number, signal: AbortSignal, context: CommandContext): Promise<JobRun> {
   const { client, io } = context;
   const hints = new HintWatcher(fullHints(io), new ProgressView(io.stdout), context);
-  for (const startMs = io.monotonic(); ; await io.sleep(pollMs, signal)) {
+  for (const startMs = io.monotonic(); ; await io.sleep(shortPollMs(io.monotonic() - startMs), signal)) {
     const { Runs } = await retryDuringOutage(() => readHistory(name, client), io, signal);
     const found = Runs.find((each) => each.Number === number);
     if (found === undefined) throw new CliError(`run ${number} of ${name} is no longer in the job's history`);

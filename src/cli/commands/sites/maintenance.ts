@@ -4,10 +4,10 @@ import { segment } from "../../client.ts";
 import { type CommandContext, verb } from "../../command.ts";
 import { CliError, forEach } from "../../errors.ts";
 import { toggle } from "../../flags/basic.ts";
+import { shortPollMs } from "../../progress/wait.ts";
 
 /** The timeout for all nodes to confirm `skep site maintenance`. */
 const confirmMs = 20_000;
-const pollMs = 200;
 
 export const maintenance = verb({
   name: "maintenance",
@@ -31,7 +31,7 @@ export const maintenance = verb({
 
 /** Waits for every node, because a script may go on to work that no client must disturb. */
 async function untilConfirmed(name: string, { client, io }: Pick<CommandContext, "client" | "io">) {
-  for (const startMs = io.monotonic(); ; await io.sleep(pollMs)) {
+  for (const startMs = io.monotonic(); ; await io.sleep(shortPollMs(io.monotonic() - startMs))) {
     const routes = await client.get<readonly SiteRoute[]>("/skep/v1/sites");
     const nodes = routes.find(({ Name, Nodes }) => Name === name && Nodes.Serving < Nodes.Wanted)?.Nodes;
     if (nodes === undefined) return;
