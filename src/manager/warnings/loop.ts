@@ -10,6 +10,8 @@ import { settledMs } from "./series.ts";
 import { type SiteSources, siteFinding } from "./site-reader.ts";
 
 const lookEveryMs = 60_000;
+/** A look at one node or service costs about as much as reading this many rows. */
+const lookSteps = 100;
 /** A disk's trend takes hours to show. */
 const looksPerDiskLook = 15;
 /** The interval at which the figures in an open early warning are renewed. */
@@ -28,10 +30,16 @@ export class WarningLoop extends LeaderLoop<WarningLoopModules> {
     // off, one more pass follows, which removes the open ones.
     if (isOn && this.isTimerSet) return;
     const isDiskDue = isOn && this.#looks++ % looksPerDiskLook === 0;
-    for (const node of [...store.table("node").all()]) await orAborted(this.#lookAtNode(node, isDiskDue), signal);
+    // The history answers from memory, so without turns a large swarm's looks would block the event loop.
+    let turn = await store.turns.next(signal);
+    const inTurn = async (look: Promise<void>): Promise<void> => {
+      await orAborted(look, signal);
+      if (turn.isOver(lookSteps)) turn = await store.turns.next(signal);
+    };
+    for (const node of [...store.table("node").all()]) await inTurn(this.#lookAtNode(node, isDiskDue));
     // Only a service with a site has `hidden`, its port for the proxies. A former site may have a warning to remove.
     for (const service of [...store.table("service").all()])
-      if (service.hidden ?? service.errorWarning) await orAborted(this.#lookAtService(service), signal);
+      if (service.hidden ?? service.errorWarning) await inTurn(this.#lookAtService(service));
     // The next look comes as soon as the history has another whole minute.
     if (isOn) return lookEveryMs - ((time.nowMs - settledMs) % lookEveryMs);
   }

@@ -36,9 +36,9 @@ export class SwarmTime {
     return this.#offsetMs;
   }
 
-  /** The time of samples, which follows a jump of the clocks only when that has lasted. */
+  /** The time of samples, which follows a jump of the clocks only when that has lasted. It reads no node's offset. */
   get nowMs(): number {
-    return this.#originMs === undefined ? this.#clock.now() + this.offsetMs : this.#originMs + this.#clock.monotonic();
+    return this.#originMs === undefined ? this.#clock.now() + this.#offsetMs : this.#originMs + this.#clock.monotonic();
   }
 
   get isCertain(): boolean {
