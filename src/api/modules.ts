@@ -153,8 +153,11 @@ export interface Insight {
     nodes?: Pick<NodeVolumes, "list">,
   ): Promise<DrainPlan>;
   planRebalance(view: View, serviceIds: readonly string[], nowMs: number): Promise<PlannedRebalance>;
-  /** Scans a large swarm in turns. Await it right before `problems`, or the changes of an overview, with the same arguments. */
-  prepareProblems(control: Control, visible: View, nowMs: number): Promise<void>;
+  /**
+   * Scans a large swarm in turns. Await it right before `problems`, or the changes of an overview, with the same arguments.
+   * `isRepeat`: the caller has the list of a moment ago, and accepts a scan that is some seconds old.
+   */
+  prepareProblems(control: Control, visible: View, nowMs: number, isRepeat?: boolean): Promise<void>;
   /** `visible`: the state with only the errors that the caller may read. */
   problems(control: Control, visible: View, filter: ProblemFilter, nowMs: number): ProblemList;
   /** Joins the rows of volumes with the copies that the nodes have reported. */

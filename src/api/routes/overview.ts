@@ -31,7 +31,7 @@ async function* batches(call: LeaderCall): AsyncGenerator<Uint8Array, void, void
   let sentAtMs = Number.NEGATIVE_INFINITY;
   do {
     const nowMs = clock.now();
-    await insight.prepareProblems(control, visible, nowMs);
+    await insight.prepareProblems(control, visible, nowMs, Number.isFinite(sentAtMs));
     let turnAtMs = clock.monotonic();
     let isDue = turnAtMs - sentAtMs >= heartbeatMs;
     let text = "";

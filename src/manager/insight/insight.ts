@@ -52,7 +52,8 @@ export function createInsight(turn: Turn) {
     planNode: (control: Control, request: NodeRequest, nowMs: number, nodes?: AskedNodes) =>
       planNode(control, request, nowMs, turn, nodes),
     planRebalance: (view: View, ids: readonly string[], nowMs: number) => rebalancePlan(view, ids, nowMs, turn),
-    prepareProblems: (source: ProblemSource, visible: View, nowMs: number) => trackerOf(source).prepare(nowMs, visible),
+    prepareProblems: (source: ProblemSource, visible: View, nowMs: number, isRepeat?: boolean) =>
+      trackerOf(source).prepare(nowMs, visible, isRepeat),
     problems: (source: ProblemSource, visible: View, filter: ProblemFilter, nowMs: number) =>
       selectProblems(visible, trackerOf(source).list(nowMs, visible), filter, nowMs),
     overview: (source: ProblemSource, view: View) =>

@@ -1,6 +1,6 @@
 // The list of problems: its ids and starts, its bounds, its filters, and what each caller may read.
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { wallTime } from "../../../src/base/index.ts";
 import { serviceHealth } from "../../../src/cli/board/health.ts";
 import { listProblems } from "../../../src/cli/board/problems.ts";
@@ -162,6 +162,23 @@ test("a large swarm gives a bounded answer, counts all problems, and does not sc
   expect(doctor).toContain("The swarm has 400 more problems");
   const { board } = await openFeed();
   expect([...board.services.values()].filter((service) => serviceHealth(service) === "failed")).toHaveLength(600);
+});
+
+test("an open board of 200 services scans every two seconds while the swarm changes, and misses no problem", async () => {
+  const { change, store, clock, openFeed } = await healthySwarm();
+  await change(({ tx }) => {
+    for (let at = 0; at < 200; at++) putService(tx, aService({ id: `idle${at}`, replicas: 0 }));
+  });
+  const feed = await openFeed();
+  const scans = vi.spyOn(store, "pin");
+  for (let write = 0; write < 50; write++) {
+    await change(putTask);
+    await clock.advance(200);
+  }
+  expect(scans.mock.calls.length).toBeLessThanOrEqual(12);
+  await change((scene) => failTask(scene));
+  await clock.advance(2_500);
+  expect(listProblems(feed.board)).toHaveLength(1);
 });
 
 test("a board takes back the colour and the card when a problem ends by time alone", async () => {

@@ -23,6 +23,9 @@ const rescanMs = 1_000;
  * A large swarm reuses its last scan, so that readers cannot keep the leader busy.
  */
 const reuseMs = 200;
+/** A scan takes up to 0.3 ms for each row, so an open dashboard costs about 3% of a core. */
+const repeatMsPerRow = 10;
+const repeatMsMax = 10_000;
 /** Nodes, services and tasks from which a scan takes too long for one turn. */
 const turnsRowsMin = 100;
 /** The number of such rows from which problems are found only in the background. */
@@ -70,10 +73,14 @@ class ProblemTracker {
     this.#source = source;
   }
 
-  /** Does the work of `list` in turns, so that a call with the same arguments has none left. */
-  async prepare(nowMs: number, visible: View): Promise<void> {
+  /**
+   * Does the work of `list` in turns, so that a call with the same arguments has none left. `isRepeat`: the reader asks
+   * all the time, so it gets the last scan for longer.
+   */
+  async prepare(nowMs: number, visible: View, isRepeat = false): Promise<void> {
     if (!this.#isLarge) return void this.#preparedLists.delete(visible);
-    const list = await this.#source.turns.finish(this.#listOf(nowMs, visible));
+    const ageMaxMs = isRepeat ? Math.min(repeatMsMax, this.#rows * repeatMsPerRow) : 0;
+    const list = await this.#source.turns.finish(this.#listOf(nowMs, visible, ageMaxMs));
     this.#preparedLists.set(visible, { nowMs, list });
   }
 
@@ -112,8 +119,8 @@ class ProblemTracker {
     }
   }
 
-  *#listOf(nowMs: number, visible: View): Generator<void, readonly Problem[]> {
-    const scan = yield* this.#fresh(nowMs);
+  *#listOf(nowMs: number, visible: View, ageMaxMs = 0): Generator<void, readonly Problem[]> {
+    const scan = yield* this.#fresh(nowMs, ageMaxMs);
     const known = scan.lists.get(visible);
     if (known) return known;
     const found = visible === this.#source.view ? scan.found : yield* asSeenIn(visible, scan);
