@@ -2,6 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
+import { loaders } from "../../../src/cli/commands/load.ts";
 
 const listsChunks = `const compile = (source, parameters, options) => {
     console.log(path.basename(options.filename));
@@ -42,4 +43,10 @@ test.each([
   ["compose -f - exec web true", /\/service\/logs\.ts|\/gotemplate\//],
 ])("%s does not load other commands for their flags", (line, unwanted) => {
   expect(modulesOf(line).filter((path) => unwanted.test(path))).toEqual([]);
+});
+
+test.each([...loaders.keys()])("%s prints its help when it is loaded alone", (line) => {
+  const args = ["bin/skep.js", ...line.split(" "), "--help"];
+  const { stdout, stderr } = spawnSync(process.execPath, args, { encoding: "utf8" });
+  expect([stderr, stdout]).toEqual(["", expect.stringContaining(`skep ${line}`)]);
 });
