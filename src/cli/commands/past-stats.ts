@@ -8,13 +8,13 @@ import { text } from "../flags/basic.ts";
 import { showBytes } from "../flags/quantities.ts";
 import { renderListing } from "../format.ts";
 import type { Io } from "../io.ts";
+import { requestsAtOnce } from "../parallel.ts";
 import { compareNatural } from "../words.ts";
 import { listingOf, reportCoverage } from "./coverage.ts";
 import { type PeriodFlags, periodQuery } from "./service/logs.ts";
 
 /** Periods of each object that `--since` prints. */
 const periodsMax = 48;
-const readsAtOnce = 4;
 const unknown = "--";
 
 export const pastFlags = {
@@ -105,7 +105,7 @@ export async function printPast<Past extends PastPeriods & PastFigures<never>>(
     Math.max(...[past, ...(others?.(past) ?? [])].map(({ MeasuredSeconds }) => MeasuredSeconds[at] ?? 0));
   const objects = Objects.map((each) => ({ ...each, name: labels?.get(each.Name) ?? each.Name }));
   objects.sort((a, b) => compareNatural(a.name, b.name));
-  const rows = await mapAtMost(objects, readsAtOnce, async ({ ID, Removed, name }) => {
+  const rows = await mapAtMost(objects, requestsAtOnce, async ({ ID, Removed, name }) => {
     const path = `/skep/v1/${type === "node" ? "nodes" : "services"}/${segment(ID)}/${type === "site" ? "requests" : "usage"}`;
     const past = await client.get<Past>(path, { query: { ...query, points: periodsMax } });
     if (Removed && names.length === 0 && past.Times.every((_, at) => measured(past, at) === 0)) return [];
