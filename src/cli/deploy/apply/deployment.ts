@@ -34,10 +34,10 @@ import type { ProgressView } from "../../progress/render.ts";
 import { type ServiceLine, ServiceLines } from "../../progress/service-lines.ts";
 import { printEarlyUrls, waitForSites } from "../../progress/sites.ts";
 import { isDeployed, progressLine, statusText } from "../../progress/status.ts";
-import { retryDuringOutage, shortPollMs } from "../../progress/wait.ts";
+import { pollMs, retryDuringOutage, shortPollMs } from "../../progress/wait.ts";
 import { printHints, warningPrinter } from "../../progress/warnings.ts";
 import { humanDuration } from "../../words.ts";
-import { hasPassedShortMonitor, LongMonitor } from "../decide/monitor.ts";
+import { hasPassedShortMonitor, isShortMonitor, LongMonitor } from "../decide/monitor.ts";
 import { type DeployedChange } from "../decide/operations.ts";
 import { routeSuccessors } from "./moved-routes.ts";
 import { lastServices } from "./own-service.ts";
@@ -143,6 +143,8 @@ export class Deployment<Change extends DeployedChange> {
     const startMs = io.monotonic();
     const poller = new ConvergencePoller({ stack: this.#options.stack }, this.#context);
     const warn = warningPrinter(this.#view, io);
+    const { verb, monitorMs } = this.#options;
+    const endsSoon = verb === "restart" || isShortMonitor(monitorMs);
     const isReady = (name: string): boolean => {
       const member = this.#members.get(name);
       return member === undefined || (this.#options.detaches ? member.sent !== undefined : this.#isDone(member));
@@ -180,7 +182,7 @@ export class Deployment<Change extends DeployedChange> {
         if (convergence) await this.#hints.observe(change.name, convergence, signal);
       // A service that is not awaited lacks only its first poll.
       if (!this.#allMembers.some(({ change, sent, convergence }) => !isAwaited(change) && sent && !convergence))
-        await io.sleep(shortPollMs(io.monotonic() - startMs), signal);
+        await io.sleep(endsSoon ? shortPollMs(io.monotonic() - startMs) : pollMs, signal);
     }
   }
 
