@@ -3,7 +3,9 @@ import { expect, test } from "vitest";
 import { nouns, topVerbs } from "../../src/cli/commands/index.ts";
 import { loadCommands, loaders } from "../../src/cli/commands/load.ts";
 
-test.each([...nouns, ...topVerbs])("$name is loaded without the others", async (command) => {
+const alone = [...nouns, ...topVerbs].filter(({ name }) => name !== "move");
+
+test.each(alone)("$name is loaded without the others", async (command) => {
   const loaded = await loadCommands([command.name]);
   expect([...loaded.nouns, ...loaded.topVerbs]).toEqual([command]);
 });

@@ -6,7 +6,10 @@ import type { Commands, Noun, Verb } from "../command.ts";
 
 const only = (name: string, verb: Verb): Noun => ({ name, about: "", verbs: [verb] });
 
-/** Each command by its first word, and the frequent ones of the largest nouns also by their first two. */
+/**
+ * Each command by its first word, and the frequent ones of the largest nouns also by their first two. `move` is left out,
+ * because the migration plugs in only at index.ts.
+ */
 export const loaders = new Map<string, () => Promise<Noun | Verb>>([
   ["access", async () => (await import("./access/index.ts")).access],
   ["audit", async () => (await import("./audit.ts")).audit],
@@ -19,7 +22,6 @@ export const loaders = new Map<string, () => Promise<Noun | Verb>>([
   ["image", async () => (await import("./images/index.ts")).image],
   ["info", async () => (await import("./system/info.ts")).info],
   ["job", async () => (await import("./jobs/index.ts")).job],
-  ["move", async () => (await import("../../migration/cli/index.ts")).migration],
   ["network", async () => (await import("./network/index.ts")).network],
   ["node", async () => (await import("./node/index.ts")).node],
   ["notify", async () => (await import("./notify.ts")).notify],
