@@ -1,6 +1,6 @@
 // The loop's messages about a CPU and a disk, whose series take too long for a whole simulated swarm.
 
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { Cluster } from "../../../src/gen/skep/v1/objects.ts";
 import { SwarmTime } from "../../../src/manager/usage/past/time.ts";
 import { WarningLoop } from "../../../src/manager/warnings/index.ts";
@@ -66,4 +66,12 @@ test("a busy CPU and a filling disk are worded once, renewed after half an hour,
   await setTo("off");
   await clock.advance(1_000);
   expect([...store.table("node").all()].flatMap(({ warnings }) => warnings)).toEqual([]);
+});
+
+test("the time that each look reads costs no pass over the nodes, also under a new leader", async () => {
+  const { clock } = await healthySwarm();
+  const offsets = vi.fn(() => [0, undefined, undefined]);
+  const time = new SwarmTime(clock, offsets, [7_000]);
+  expect(time.nowMs).toBe(clock.now() + 7_000);
+  expect(offsets).not.toHaveBeenCalled();
 });
