@@ -12,7 +12,7 @@ import type { PayloadDirectory } from "./payloads/directory.ts";
 import type { SentCopies, SyncedDirectories } from "./project-files/storage.ts";
 import type { ReadRebootRequest } from "./reboot-watch.ts";
 import type { Proxy } from "./sites/proxy.ts";
-import type { ReadLimitHits } from "./tasks/modules.ts";
+import type { ReadOomCounts } from "./tasks/modules.ts";
 import type { ReadHostCounters } from "./usage/rates.ts";
 import type { HostFiles } from "./volumes/copies.ts";
 import type { LeaseGuard } from "./volumes/lease/leases.ts";
@@ -33,7 +33,7 @@ export interface WorkerHost extends HostNetwork {
   /** For what `--log-retention` keeps. */
   readonly retainedLogDirectory: LogDirectory;
   readonly readHostCounters: ReadHostCounters;
-  readonly readLimitHits: ReadLimitHits;
+  readonly readOomCounts: ReadOomCounts;
   readonly readRebootRequest: ReadRebootRequest;
   /** Without them, no task waits for a missing volume. */
   readonly marks: VolumeMarks;

@@ -18,7 +18,7 @@ export { HostExecs } from "./end-execs.ts";
 export { RealFiles, remoteFiles } from "./files.ts";
 export { readHostCounters } from "./host-counters.ts";
 export { LevelState } from "./level.ts";
-export { readLimitHits } from "./memory-events.ts";
+export { readOomCounts } from "./memory-events.ts";
 export {
   isWritableMemory,
   memoryRoot,

@@ -28,8 +28,14 @@ import type { WriteGate } from "../volumes/write-gate.ts";
 import type { Semaphore } from "./semaphore.ts";
 import type { Visitors } from "./visitors.ts";
 
-/** Counts how often a container has run out of memory at its own limit. Undefined: the kernel does not tell. */
-export type ReadLimitHits = (containerId: string, pid: number) => Promise<number | undefined>;
+/** The counts since a container's last start. Undefined: the kernel does not tell. */
+export interface OomCounts {
+  /** How often it has run out of memory at its own limit. With cgroup v1, every `oom` event is about a limit. */
+  readonly limitHits?: number | undefined;
+  readonly kills?: number | undefined;
+}
+
+export type ReadOomCounts = (containerId: string, pid: number) => Promise<OomCounts>;
 
 /** The modules that all tasks of a node share. */
 export interface TaskModules extends RemovalModules, Omit<RequiredDataModules, "engine"> {
@@ -56,7 +62,7 @@ export interface TaskModules extends RemovalModules, Omit<RequiredDataModules, "
   readonly lateAddress?: (() => Promise<string | undefined>) | undefined;
   /** Undefined: tasks do not report their closed ports. */
   readonly readSockets?: ReadSockets | undefined;
-  readonly readLimitHits?: ReadLimitHits | undefined;
+  readonly readOomCounts?: ReadOomCounts | undefined;
   /** Undefined: the health of a task with a probe stays unknown. */
   readonly runProbe?: RunProbe | undefined;
   readonly countProbe: (result: ProbeResult["kind"]) => void;

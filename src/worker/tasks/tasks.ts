@@ -71,7 +71,7 @@ export interface TasksModules extends Environment {
   readonly guardPorts?: TaskModules["guardPorts"];
   readonly connections?: TaskModules["connections"];
   readonly readSockets?: TaskModules["readSockets"];
-  readonly readLimitHits?: TaskModules["readLimitHits"];
+  readonly readOomCounts?: TaskModules["readOomCounts"];
   readonly runProbe?: TaskModules["runProbe"];
   readonly awaitingClient?: TaskModules["awaitingClient"];
   readonly contact?: TaskModules["contact"];
@@ -332,7 +332,7 @@ export class Tasks {
       guardPorts: this.#modules.guardPorts,
       connections: this.#modules.connections,
       readSockets: this.#modules.readSockets,
-      readLimitHits: this.#modules.readLimitHits,
+      readOomCounts: this.#modules.readOomCounts,
       runProbe: this.#modules.runProbe,
       awaitingClient: this.#modules.awaitingClient,
       countProbe: (result) => probes.add(1, { result }),

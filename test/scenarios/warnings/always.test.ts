@@ -25,6 +25,25 @@ test("OOM kills that a container survives are one problem, whose count survives 
   ]);
 });
 
+test("an OOM kill counts once, although a busy host with cgroup v1 sends two events for it", async () => {
+  const { cluster, run, problems } = await watchedSwarm({ hosts: 1 });
+  await run("service create --name web --limit-memory 32M web");
+  const [{ containerId } = expect.unreachable()] = cluster.running("web");
+  const host = cluster.host("w1");
+  for (const [kills, apartMs] of [
+    [1, 0],
+    [2, 100],
+    [3, 6_000],
+  ]) {
+    host.engine.killProcess(containerId, { oom: "child" });
+    host.oomCounts = { kills };
+    await cluster.advance(apartMs);
+    host.engine.killProcess(containerId, { oom: "child" });
+    await cluster.advance(20_000);
+    expect(problems()).toMatchObject([{ Message: expect.stringMatching(`^${kills} process`) }]);
+  }
+});
+
 test("a process that a full host has killed gets no advice to raise its limit", async () => {
   const { cluster, run, skep, problems } = await watchedSwarm({ hosts: 1 });
   await run("service create --name web --limit-memory 32M web");
@@ -37,7 +56,7 @@ test("a process that a full host has killed gets no advice to raise its limit", 
     [2, ofLimit],
     [2, ofHost],
   ] as const) {
-    host.limitHits = hits;
+    host.oomCounts = { limitHits: hits };
     host.engine.killProcess(containerId, { oom: "child" });
     await cluster.advance(10_000);
     expect(problems().map(({ Message, Remedies }) => `${Message} ${Remedies[0]}`)).toEqual([

@@ -68,8 +68,8 @@ export class SimHost {
   diskUsedPercent: number | undefined;
   /** Why it needs a reboot. A daemon watches this only if it is set when the daemon starts. */
   rebootRequest: RebootRequest | undefined;
-  /** How often each of its containers has reached its memory limit. Undefined: the kernel does not tell. */
-  limitHits: number | undefined;
+  /** The kernel's counts for each of its containers. */
+  oomCounts = {};
   /** What all programs of the host use. A daemon measures this only if it is set when the daemon starts. */
   load: HostUsage | undefined;
   /** The bind directories. A daemon sees them only if this is set when it starts. */
@@ -445,7 +445,7 @@ export class SimHost {
         },
         ...(this.diskUsedPercent !== undefined && { disks: simDisks(program, () => this.diskUsedPercent ?? 0) }),
         ...(this.rebootRequest && { readRebootRequest: async () => this.rebootRequest }),
-        readLimitHits: async () => this.limitHits,
+        readOomCounts: async () => this.oomCounts,
         ...(this.#modules.backupTarget && { restic: this.#modules.backupTarget.resticOf(program, disk) }),
         ...(disk && { marks: disk.marks, files: disk.files }),
         ...(this.files && { files: this.files }),
