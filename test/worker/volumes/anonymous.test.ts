@@ -1,7 +1,7 @@
 // What a node keeps of the anonymous volumes of removed containers, and for how long.
 
 import { expect, test } from "vitest";
-import { silentLog, silentMetrics, wallTime } from "../../../src/base/index.ts";
+import { silentLog, silentMetrics, sleep, wallTime } from "../../../src/base/index.ts";
 import type { Container, Engine, EngineVolume } from "../../../src/engine/index.ts";
 import type { CopyUsage } from "../../../src/gen/skep/v1/copies.ts";
 import { containerLabels } from "../../../src/worker/container/names.ts";
@@ -15,7 +15,7 @@ const dayMs = 24 * 3_600_000;
 /** A node whose volumes each have one text for their files. */
 function aNode() {
   const clock = new VirtualClock();
-  const host = { jumpMs: 0, isFull: false, freeBytes: 0 };
+  const host = { jumpMs: 0, isFull: false, freeBytes: 0, measureMs: 0 };
   const volumes = new Map<string, EngineVolume>();
   const contents = new Map<string, { readonly text: string; readonly usage: CopyUsage }>();
   const containers = new Map<string, Container>();
@@ -49,7 +49,10 @@ function aNode() {
     metrics: silentMetrics,
     files: {
       look: async (path) => ({ isEmpty: !contents.has(path), isShared: false }),
-      measure: async (path) => contents.get(path)?.usage,
+      measure: async (path, signal) => {
+        if (host.measureMs > 0) await sleep(clock, host.measureMs, signal).catch(() => {});
+        return signal.aborted ? { bytes: 0, files: 0, isPartial: true } : contents.get(path)?.usage;
+      },
     },
     volumeFiles: {
       setAsideWithLinks: async ({ name }, aside) =>
@@ -199,3 +202,16 @@ test.each([false, true])(
     expect(node.kept().filter((text) => text === "photo")).toHaveLength(isTaken ? 0 : 1);
   },
 );
+
+test.each([
+  { files: 0, measureMs: 3_000, hasFiles: false },
+  { files: 1, measureMs: 3_000, hasFiles: true },
+  { files: 0, measureMs: 60_000, hasFiles: true },
+])("a busy node that counts $files files in $measureMs ms says $hasFiles", async ({ files, measureMs, hasFiles }) => {
+  const { clock, host, keeper, contents } = aNode();
+  host.measureMs = measureMs;
+  contents.set("html", { text: "", usage: { bytes: 0, files, isPartial: false } });
+  const answer = keeper.hasFiles("html", new AbortController().signal);
+  await clock.advance(40_000);
+  expect(await answer).toBe(hasFiles);
+});

@@ -35,7 +35,7 @@ const keptMs = anonymousKeptDays * 24 * 3_600_000;
 const sweepMs = 10 * 60_000;
 /** Timeout for measuring an anonymous volume before removal; a larger one is assumed to be modified. */
 const measureMs = 20_000;
-/** Enough to find a first file. */
+/** Enough to find a first file, unless the host is busy. */
 const glanceMs = 500;
 /** The times of files come from a coarse clock. */
 const tickMs = 20;
@@ -114,7 +114,7 @@ export class AnonymousKeeper {
     signal: AbortSignal,
     withinMs = measureMs,
   ): Promise<boolean> {
-    if (mount.isKept) return this.hasFiles(mount.directory, signal);
+    if (mount.isKept) return this.hasFiles(mount.directory, signal, withinMs);
     const usage = await this.#measure(mount.directory, signal, withinMs);
     return usage !== undefined && wasWritten(usage, times);
   }
@@ -127,12 +127,16 @@ export class AnonymousKeeper {
   readonly searchWrites: WriteSearch = async (names) =>
     (await Promise.all([...this.#searches].map((search) => search(names).catch(() => [])))).flat();
 
-  /** Empty directories and a `.gitkeep` do not count. */
-  async hasFiles(directory: string, signal: AbortSignal): Promise<boolean> {
+  /** Empty directories and a `.gitkeep` do not count. True if searches of up to `withinMs` cannot tell. */
+  async hasFiles(directory: string, signal: AbortSignal, withinMs = measureMs): Promise<boolean> {
     const facts = await this.#modules.files.look(directory);
     if (facts === undefined || facts.isEmpty || facts.hasOnlyPlaceholders) return false;
-    const usage = await this.#measure(directory, signal, glanceMs);
-    return usage !== undefined && (usage.files > 0 || usage.isPartial);
+    // One file is enough, so the searches start short. One that ends early without a file shows nothing.
+    for (let ms = glanceMs; ms <= withinMs; ms *= 2) {
+      const { files = 0, isPartial } = (await this.#measure(directory, signal, ms)) ?? {};
+      if (files > 0 || !isPartial) return files > 0;
+    }
+    return true;
   }
 
   /** The volume that has the files of this volume: itself, or its set-aside copy. Undefined: the node has no files. */
