@@ -135,8 +135,9 @@ onRealHosts(...needs(["btrfs", "rsync", "postgres", "restic", "rclone"], "a stan
     await shop.skep("node update --availability active h1");
     await shop.skep("volume prune -f");
     const data = `${old.directory}/docker/volumes/shop_data.skep-aside-*/_data`;
-    const check = () => shop.check(old, data, "/srv/shop/uploads.skep-aside-*");
-    expect(await check()).toEqual(expect.arrayContaining(lost.map(({ n }) => n)));
+    const check = () => shop.check(old, data, "/srv/shop/uploads.skep-aside-*Z");
+    // They are leaving the pool, which may disturb a read.
+    await expect.poll(check).toEqual(expect.arrayContaining(lost.map(({ n }) => n)));
     await shop.until("the set-aside copies have left the pool", () =>
       shop.sh(old, `[ -z "$(ls ${old.daemon.dataDirectory}-pools/shop/mnt/retired)" ] && echo yes`),
     );
