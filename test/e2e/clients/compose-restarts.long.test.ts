@@ -187,7 +187,7 @@ onRealHosts("the containers of a Compose project", () => {
     const { Config } = (await http.ok("GET", "/containers/shop-db-1/json")).json as Record<string, object>;
     await sh("docker commit $(docker ps -qf name=shop-far-1) newer; docker rm -f shop-db-1");
     await expect(http.ok("POST", "/containers/create", { body: { ...Config, Image: "newer" } })).rejects.toThrow(
-      "compose pull",
+      "skep compose -p shop pull",
     );
     expect(await idsOf("service=db", hosts.host(1))).toHaveLength(1);
   });
