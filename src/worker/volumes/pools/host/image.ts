@@ -49,9 +49,14 @@ export async function mountImage(directory: string): Promise<void> {
   await shell(directory, "sh ./mount.sh");
 }
 
-/** Each command can be repeated, and Btrfs gets only space that the file has on the disk. */
+/**
+ * Each command can be repeated, and Btrfs gets only space that the file has on the disk. XFS needs room for the whole
+ * range of a `fallocate`, so that covers only the new part, unless the file has holes.
+ */
 export async function growImage(directory: string, sizeBytes: number): Promise<void> {
-  const script = `fallocate -l "$1" pool.img; sync pool.img
+  const script = `from=$(($(stat -c '%b * %B < %s ? 0 : %s' pool.img)))
+    [ "$1" -le "$from" ] || fallocate -o "$from" -l "$(($1 - from))" pool.img
+    sync pool.img
     losetup --set-capacity "$(findmnt --noheadings --nofsroot --output SOURCE --mountpoint "$PWD/mnt" | tail -n 1)"
     btrfs -q filesystem resize max mnt`;
   await shell(directory, script, String(sizeBytes));
