@@ -104,7 +104,7 @@ export interface VolumeFiles {
   /** What is free on the volume's disk. Undefined: the host cannot tell. */
   room(volume: EngineVolume): Promise<TreeSize | undefined>;
   /** Whether a copy of the volume would share its blocks. */
-  canClone(volume: EngineVolume, staging: EngineVolume): Promise<boolean>;
+  canClone(volume: EngineVolume, staging: EngineVolume, signal: AbortSignal): Promise<boolean>;
   /** Measures the files in a volume's directory, or in a path that `snapshotPath` or `fill` gave. */
   describe(path: string, step: Step): Promise<SavedTree>;
   /** Gives a new ctime to the files that the `scan` of this step found changed. Their content and mtime stay. */

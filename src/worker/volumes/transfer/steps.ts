@@ -372,7 +372,7 @@ export class TransferSteps {
     if (order.isSnapshot || order.isRestore) await this.#watch(order, staging, { keepsRoom: order.isRestore });
     const source = order.isSnapshot ? await this.#volumes.find(order.volume, signal) : undefined;
     return {
-      canClone: source !== undefined && (await files.canClone(source, staging)),
+      canClone: source !== undefined && (await files.canClone(source, staging, signal)),
       ...(await files.prepare(staging, step, order.isRestore ? present : undefined)),
       idMapping: idMappingOf(staging),
       ...(order.isRestore && present && { hasFiles: !(await files.isEmpty(present)) }),

@@ -5,7 +5,7 @@
 
 import { existsSync, renameSync } from "node:fs";
 import { mkdir, readdir, rm, stat } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { dirname, join, relative } from "node:path";
 import { type Log, messageOf, SwarmError } from "../../../../base/index.ts";
 import type { PoolPoint, PoolStatus } from "../../../../gen/skep/v1/copies.ts";
 import type { TreeSize } from "../../../../gen/skep/v1/transfer.ts";
@@ -16,6 +16,7 @@ import type { StandbyPools } from "../../standby/snapshots.ts";
 import type { VolumeFiles } from "../../transfer/files.ts";
 import { inside } from "../../transfer/host/jail.ts";
 import { measure } from "../../transfer/host/listing.ts";
+import { cp } from "../../transfer/host/local-copy.ts";
 import { readNote } from "../../transfer/host/notes.ts";
 import { run } from "../../transfer/host/programs.ts";
 import { preserveFlags } from "../../transfer/host/rsync.ts";
@@ -143,10 +144,15 @@ export class HostPools implements Pools {
     const { pool, member } = this.#registry.require(id);
     const { next } = pathsOf(pool, member);
     const size = await measure({ volume: source, signal, isLive: false });
-    // A copy from a restore point of the same pool shares its blocks.
-    await pool.reserve((isWithin(source, dirname(pool.live)) ? 0 : size.bytes) + size.files * entryBytes);
+    // A copy from a restore point of the same pool shares its blocks. Before Linux 5.18, that needs one mount for both.
+    const isOwn = isWithin(source, pool.mountPath);
+    await pool.reserve((isOwn ? 0 : size.bytes) + size.files * entryBytes);
     await mkdir(next);
-    await this.copyTree(source, next, signal);
+    if (isOwn) {
+      const paths = [`./${relative(pool.mountPath, source)}/.`, `./${relative(pool.mountPath, next)}`];
+      await run([...cp, ...paths], { directories: { copy: pool.mountPath }, signal });
+      await correctAcls(source, next, signal);
+    } else await this.copyTree(source, next, signal);
     await run(["sync", "--file-system", next], { signal });
     transfer.staged = { bytes: size.bytes, files: size.files };
   }
@@ -287,7 +293,6 @@ export class HostPools implements Pools {
     return outcome.value;
   }
 
-  /** rsync corrects the ACLs that cp lets a copy inherit. */
   async copyTree(
     volume: string,
     copy: string,
@@ -295,10 +300,9 @@ export class HostPools implements Pools {
     only: Uint8Array = new Uint8Array(),
   ): Promise<void> {
     if (!existsSync(copy)) await mkdir(copy);
-    const options = { directories: { volume, copy }, signal };
     const sources = only.length > 0 ? ["--parents", `./${Buffer.from(only).toString()}`] : ["."];
-    await run(["cp", "--archive", "--reflink=auto", ...sources, inside.copy], options);
-    await run(["rsync", ...preserveFlags, "--recursive", "--existing", "--append", "./", `${inside.copy}/`], options);
+    await run([...cp, ...sources, inside.copy], { directories: { volume, copy }, signal });
+    await correctAcls(volume, copy, signal);
   }
 
   async #mounted(name: string): Promise<Pool> {
@@ -316,4 +320,10 @@ export class HostPools implements Pools {
       for (const former of pool.former) if (former.id === id) return { pool, keptUntilMs: former.keptUntilMs };
     return undefined;
   }
+}
+
+/** cp lets a copy inherit the ACLs of its directory. */
+function correctAcls(volume: string, copy: string, signal: AbortSignal): Promise<void> {
+  const flags = [...preserveFlags, "--recursive", "--existing", "--append"];
+  return run(["rsync", ...flags, "./", `${inside.copy}/`], { directories: { volume, copy }, signal });
 }

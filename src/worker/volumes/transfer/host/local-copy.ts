@@ -1,7 +1,7 @@
 // Brings a staging copy up to date with a volume on the same node. cp carries the content, because it is cheaper than
 // rsync and clones files where the file system can. rsync does the rest: directories, links, removals and hard links.
 
-import { constants, copyFile, rm, stat, writeFile } from "node:fs/promises";
+import { rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { isKind, shellQuote } from "../../../../base/index.ts";
 import { inside, type JailDirectories } from "./jail.ts";
@@ -19,20 +19,24 @@ export interface LocalPass {
   readonly signal: AbortSignal;
 }
 
-const cp = ["cp", "--archive", "--reflink=auto"] as const;
+export const cp = ["cp", "--archive", "--reflink=auto"] as const;
 /**
  * Lets rsync correct what cp has made: since coreutils 9.7, a copy keeps the ACL that it inherits from its directory.
  * Of a file that has changed again, rsync reads only a new end. The next pass copies that file.
  */
 const attributesOnly = ["--existing", "--append"] as const;
 
-/** Whether cp can clone the files of `source` into `directory`. Tries it with a file of its own. */
-export async function canClone(source: string, directory: string): Promise<boolean> {
+/**
+ * Whether cp can clone the files of `source` into `directory`. Tries it with a file of its own, and from one
+ * mount of the jail to another, which Linux refuses before 5.18.
+ */
+export async function canClone(source: string, directory: string, signal: AbortSignal): Promise<boolean> {
   const original = join(directory, "original");
   const clone = join(directory, "clone");
   try {
     await writeFile(original, "x");
-    await copyFile(original, clone, constants.COPYFILE_FICLONE_FORCE);
+    const directories = { volume: directory, copy: directory };
+    await run(["cp", "--reflink=always", "original", `${inside.copy}/clone`], { directories, signal });
     return (await stat(source)).dev === (await stat(directory)).dev;
   } catch {
     return false;

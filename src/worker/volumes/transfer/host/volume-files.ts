@@ -265,8 +265,8 @@ export class HostVolumeFiles implements VolumeFiles {
     return freeBytesAt(mountpoint).catch(() => undefined);
   }
 
-  canClone(volume: EngineVolume, staging: EngineVolume): Promise<boolean> {
-    return canClone(volume.mountpoint, dirname(staging.mountpoint));
+  canClone(volume: EngineVolume, staging: EngineVolume, signal: AbortSignal): Promise<boolean> {
+    return canClone(volume.mountpoint, dirname(staging.mountpoint), signal);
   }
 
   describe(volume: string, { order, signal }: Step): Promise<SavedTree> {
