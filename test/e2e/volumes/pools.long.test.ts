@@ -1,6 +1,7 @@
 // Projects with `skep.snapshots=local`, on a manager that runs them and a worker to move to. A third
 // host is a swarm of its own, which reboots and has backups.
 
+import { resolve } from "node:path";
 import * as fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { needs } from "../../support/programs.ts";
@@ -71,6 +72,30 @@ onRealHosts(...needs(["btrfs", "restic", "rclone", "rsync", "git"], "pools", { t
           await ui.stop();
         }
         await shop.skep("compose down -v");
+      });
+
+      test("an empty volume in a pool gets the owner of the directory that a later image has there", async () => {
+        const shop = projectOf("owned");
+        const idle = { command: ["sleep", "9999"], init: true };
+        await shop.up("local", { ...idle, volumes: ["rows:/not-in-the-image"] });
+        await shop.until(
+          "the volume is in its pool",
+          async () => (await shop.sh(`readlink ${shop.volumePath}`)) !== "",
+        );
+        await shop.up("local", { ...idle, volumes: ["rows:/d"] });
+        await shop.skep("compose exec -T app touch /d/first");
+        await shop.skep("compose down -v");
+      });
+
+      test(...needs(["mkfs.xfs"], "a pool grows on an XFS disk that has room only for the new part"), async () => {
+        const shop = projectOf("xfs");
+        const image = JSON.stringify(resolve("src/worker/volumes/pools/host/image.ts"));
+        const script = `const pool = await import(${image}); const at = process.cwd();
+          await pool.createImage(at, crypto.randomUUID(), 250 << 20); await pool.mountImage(at);
+          for (const size of [300, 300, 280]) await pool.growImage(at, size << 20);`;
+        const sizes = await shop.sh(`truncate -s 500M disk; mkfs.xfs -q disk; mkdir m; unshare -m sh -ec '
+          mount -o loop disk m; cd m; "$0" --input-type=module -e "$1"; df -m --output=size mnt' ${process.execPath} '${script}'`);
+        expect(sizes).toMatch(/\s300$/);
       });
 
       test("the pool goes with its last volume, which the engine's prune does not take", async () => {

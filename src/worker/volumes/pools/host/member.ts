@@ -1,10 +1,23 @@
 // Reads the facts about a pool's member from the disk, and carries out the steps that repairs.ts decides on.
 
 import { existsSync } from "node:fs";
-import { chmod, chown, lstat, mkdir, opendir, readlink, rename, rm, rmdir, stat, symlink } from "node:fs/promises";
+import {
+  chmod,
+  chown,
+  lchown,
+  lstat,
+  mkdir,
+  opendir,
+  readlink,
+  rename,
+  rm,
+  rmdir,
+  stat,
+  symlink,
+} from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { type Log, SwarmError } from "../../../../base/index.ts";
-import { copyName, dataName, directoryPlaceholders, withParents } from "../../../../model/index.ts";
+import { copyName, dataName, directoryPlaceholders, isBindDirectory, withParents } from "../../../../model/index.ts";
 import { finishPromotion } from "../../promotion/host/renames.ts";
 import { absent, flush } from "../../transfer/host/notes.ts";
 import { run } from "../../transfer/host/programs.ts";
@@ -36,8 +49,8 @@ export async function settle(pool: Pool, id: string, isInTransfer: boolean, log:
     await pool.mount();
     await finishPromotion(pool.mountPath, pool.members);
     const step = nextRepair(await factsOf(pool, member, isInTransfer));
-    if (step === "settled") return;
     const { data } = pathsOf(pool, member);
+    if (step === "settled") return isBindDirectory(id) ? undefined : passOwnerOn(member.path, data);
     if (step === "lost")
       throw new SwarmError("FailedPrecondition", `the files of ${dataName(id)} are missing at ${data}`);
     if (step === "conflict") {
@@ -47,6 +60,14 @@ export async function settle(pool: Pool, id: string, isInTransfer: boolean, log:
     log.debug("pool step", { pool: pool.name, id, step });
     await carryOut(step, pool, member, log);
   }
+}
+
+/** The engine gives an empty volume the owner of the image's directory, but does not follow the link to do so. */
+async function passOwnerOn(path: string, data: string): Promise<void> {
+  const link = await lstat(path).catch(absent);
+  if (!link?.isSymbolicLink() || (link.uid === 0 && link.gid === 0)) return;
+  await chown(data, link.uid, link.gid);
+  await lchown(path, 0, 0);
 }
 
 async function factsOf(pool: Pool, member: StoredMember, isInTransfer: boolean): Promise<MemberFacts> {
