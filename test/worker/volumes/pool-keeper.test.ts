@@ -1,7 +1,7 @@
 // The pause around a pool's snapshot, which is why each row in a restore point has the file that was written before it.
 
 import * as fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { silentLog, silentMetrics } from "../../../src/base/index.ts";
 import { EmbeddedEngine } from "../../../src/engine/index.ts";
 import { PoolKeeper } from "../../../src/worker/volumes/pools/keeper.ts";
@@ -74,4 +74,49 @@ test("a snapshot finds exactly the writers of its pool paused, and counts only i
     }),
     { numRuns: 40 },
   );
+});
+
+test.each([
+  { seconds: 30, checks: 29, points: 16 },
+  { seconds: 90, checks: 10, points: 10 },
+  { seconds: 300, checks: 3, points: 3 },
+  { seconds: 3_600, checks: 0, points: 16 },
+])("in 16 minutes, a healthcheck every $seconds s runs $checks times among $points points", async (expected) => {
+  const clock = new VirtualClock();
+  const random = new SeededRandom(1);
+  const engine = new EmbeddedEngine({}, { clock, random });
+  engine.addImage("busybox");
+  const HostConfig = { Mounts: [{ Type: "volume", Source: "rows", Target: "/d" }] };
+  const config = { Image: "busybox", Cmd: ["sleep", "9999"], Labels: {}, HostConfig };
+  const start = async () => engine.start(await engine.create("db", config, signal), signal);
+  await clock.finish(start(), 1_000);
+  // Like the real engine, this one begins a new interval after each pause.
+  const lastCheck = { endMs: clock.now(), intervalMs: expected.seconds * 1_000 };
+  const counts = { checks: 0, points: 0 };
+  const check = () => {
+    counts.checks += 1;
+    lastCheck.endMs = clock.now();
+    timer = clock.after(lastCheck.intervalMs, check);
+  };
+  let timer = clock.after(lastCheck.intervalMs, check);
+  const inspect = engine.inspect.bind(engine);
+  vi.spyOn(engine, "inspect").mockImplementation(async (...call) => ({ ...(await inspect(...call)), lastCheck }));
+  const pools = {
+    members: [{ id: "rows", pool: "shop", path: "/v/rows" }],
+    hasChanged: async () => true,
+    expireFormer: async () => {},
+    takePoint: (_pool, _cause, whileStill) =>
+      whileStill(async () => {
+        counts.points += 1;
+        timer.cancel();
+        timer = clock.after(lastCheck.intervalMs, check);
+      }),
+  };
+  const modules = { engine, clock, random, log: silentLog, metrics: silentMetrics };
+  const pauseGuard = timerPauseGuard(engine, clock);
+  const quiescer = new Quiescer({ ...modules, pauseGuard, quiesced: new QuiescedVolumes() });
+  void new PoolKeeper({ ...modules, quiescer, mover: new PoolMover({ ...modules, pools }) }).run(signal);
+  await clock.advance(16 * 60_000);
+  expect(counts.checks).toBeGreaterThanOrEqual(expected.checks);
+  expect(counts.points).toBeGreaterThanOrEqual(expected.points);
 });

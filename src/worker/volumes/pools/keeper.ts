@@ -77,7 +77,7 @@ export class PoolKeeper {
     }
   }
 
-  /** False: the pause would have to wait, and would keep other tasks from starting meanwhile. */
+  /** False: the pause would have to wait, and keep other tasks from starting meanwhile, or it would delay a healthcheck. */
   async #takeIfChanged(pool: string, signal: AbortSignal): Promise<boolean> {
     const { mover, quiescer, log } = this.#modules;
     try {

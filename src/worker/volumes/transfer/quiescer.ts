@@ -33,6 +33,8 @@ const guardMarginMs = 500;
  * the start period of a container that it pauses, so a backup waits for the first healthy check.
  */
 const startingMsMax = 60_000;
+/** @limit Backups: longest interval of a healthcheck that the restore points of a pool wait for */
+const checkIntervalMsMax = 5 * 60_000;
 /** The time that a pause may need to begin. */
 const checkMarginMs = 2_000;
 /** @limit Volumes: timeout for a task that a backup stopped to be running and healthy again */
@@ -98,12 +100,39 @@ export class Quiescer {
     return (await this.#held.get(moveId)?.end()) ?? "";
   }
 
-  /** Whether a pause would begin without waiting for a writer's start, or for another backup. */
+  /** Whether a pause would begin without waiting for a writer's start or another backup, and would starve no healthcheck. */
   async canPause(volumes: Volumes, signal: AbortSignal): Promise<boolean> {
     const { engine, quiesced } = this.#modules;
     if (this.#tasksOf(volumes).some((task) => task.isStarting || quiesced.blockerOf(task))) return false;
     const found = await Promise.all((await this.#writers(volumes, signal)).map(({ id }) => engine.inspect(id, signal)));
-    return !found.some((each) => each?.state.kind === "running" && each.state.health === "starting");
+    const isStarting = found.some((each) => each?.state.kind === "running" && each.state.health === "starting");
+    return !isStarting && !found.some((each) => this.#awaitsCheck(each));
+  }
+
+  /** Whether the container has had no healthcheck since its last pause, and may still get one. */
+  #awaitsCheck(container: Container | undefined): boolean {
+    const check = this.#nextCheck(container);
+    if (!check?.followsPause || check.intervalMs > checkIntervalMsMax) return false;
+    // The wait also ends if the check hangs, or if the clock is set back.
+    return Math.abs(this.#modules.clock.now() - check.atMs) < check.intervalMs + startingMsMax;
+  }
+
+  /**
+   * Whether a healthcheck runs, or is about to. If a pause meets the start or the end of a check, Engine 20.10 resumes
+   * the container only when that check has timed out.
+   */
+  #isNearCheck(container: Container | undefined): boolean {
+    const check = this.#nextCheck(container);
+    return !!check && this.#modules.clock.now() >= check.atMs - Math.min(checkMarginMs, check.intervalMs / 2);
+  }
+
+  /** The engine begins a whole new interval after each check, and also after each pause. */
+  #nextCheck(container: Container | undefined) {
+    if (container?.state.kind !== "running" || container.lastCheck === undefined) return undefined;
+    const { endMs, intervalMs } = container.lastCheck;
+    const pause = this.#modules.quiesced.lastPause(container.id);
+    const resumedMs = pause?.isOver ? pause.atMs : 0;
+    return { atMs: Math.max(endMs, resumedMs) + intervalMs, intervalMs, followsPause: resumedMs >= endMs };
   }
 
   async #hasRoomToStart(signal: AbortSignal): Promise<boolean> {
@@ -205,7 +234,7 @@ export class Quiescer {
       const found = await Promise.all(writers.map(({ id }) => engine.inspect(id, signal)));
       const starting = found.find((each) => each?.state.kind === "running" && each.state.health === "starting");
       const isLate = clock.monotonic() >= endMs;
-      if (starting === undefined && (isLate || !found.some((each) => isNearCheck(each, clock.now())))) return writers;
+      if (starting === undefined && (isLate || !found.some((each) => this.#isNearCheck(each)))) return writers;
       if (starting && isLate)
         throw new SwarmError("DeadlineExceeded", `container ${starting.name} is still starting, and cannot be paused`);
     }
@@ -321,16 +350,6 @@ export class Quiescer {
     log.info("volume was quiesced for a backup", { volume: namesOf(volumes), how, durationMs });
     return durationMs;
   }
-}
-
-/**
- * Whether a healthcheck runs, or is about to. If a pause meets the start or the end of a check, Engine 20.10 resumes the
- * container only when that check has timed out.
- */
-function isNearCheck(container: Container | undefined, nowMs: number): boolean {
-  if (container?.state.kind !== "running" || container.lastCheck === undefined) return false;
-  const { endMs, intervalMs } = container.lastCheck;
-  return nowMs >= endMs + intervalMs - Math.min(checkMarginMs, intervalMs / 2);
 }
 
 function namesOf(volumes: Volumes): string {
