@@ -2,7 +2,7 @@
 // placeholder container that never starts.
 
 import { createHash } from "node:crypto";
-import { tryParseJson } from "../../base/index.ts";
+import { engineNameOf, tryParseJson } from "../../base/index.ts";
 import { bounds } from "../bounds.ts";
 import { type EngineApi, ignoreNotFound, labelFilter } from "./api.ts";
 import { parseContainerSummary } from "./container.ts";
@@ -18,9 +18,9 @@ export async function protectImages(api: EngineApi, images: readonly string[], s
   const list = await api.send("GET", "/containers/json", { ...request, query });
   const present = items(tryParseJson(list.body)).map((each) => parseContainerSummary(each).name);
   const wanted = new Map(images.map((image) => [nameOf(image), image]));
-  for (const [name, Image] of wanted) {
+  for (const [name, image] of wanted) {
     if (present.includes(name)) continue;
-    const body = { Image, Entrypoint: ["none"], Labels, HostConfig: { NetworkMode: "none" } };
+    const body = { Image: engineNameOf(image), Entrypoint: ["none"], Labels, HostConfig: { NetworkMode: "none" } };
     await ignoreNotFound(api.send("POST", "/containers/create", { ...request, query: { name }, body }));
   }
   for (const name of present.filter((each) => !wanted.has(each)))

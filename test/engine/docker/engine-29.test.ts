@@ -73,3 +73,15 @@ test("a container without the old fields of its network shows its ports", async 
   const container = await fake.client.inspect("c1", signal);
   expect(container?.ports).toEqual([{ protocol: "tcp", targetPort: 80, publishedPort: 8080 }]);
 });
+
+test("a standby's image is protected under the name that the engine has for it", async () => {
+  const images = [];
+  fake.answers["GET /containers/json"] = from144(json([]));
+  fake.answers["POST /containers/create"] = (request, response, body) => {
+    images.push(JSON.parse(body).Image);
+    json({ Id: "c1" }, 201)(request, response, body);
+  };
+  const hash = "a".repeat(64);
+  await fake.client.protectImages([`skep.internal/shop/web@sha256:${hash}`, "postgres:17"], signal);
+  expect(images).toEqual([`127.0.0.1:2374/shop/web:${hash}`, "postgres:17"]);
+});
