@@ -38,6 +38,10 @@ export const leaseStep: MakeTaskStep = (task, modules) => {
     wake: () => task.wake.notify(),
   };
   leases.users.add(user);
+  // The engine knows nothing of a freeze, so its checks fail. Only one that ends after the thaw says anything.
+  task.container.addHealthEvaluator(({ health }, { lastCheck }) =>
+    health === "unhealthy" && (lastCheck?.endMs ?? clock.now()) <= leases.frozenUntilMs(user) ? "unchecked" : health,
+  );
   return {
     async guardStart(start, signal) {
       const mustWait = leases.isNeededBy(user) && !(await leases.admits(user));

@@ -3,6 +3,8 @@
 import type { CreateContainer } from "../../engine/index.ts";
 import { expandSource } from "../../model/index.ts";
 import { templateFacts } from "../container/templates.ts";
+import type { LocalTask } from "../tasks/local-task.ts";
+import type { TaskModules } from "../tasks/modules.ts";
 import type { MakeTaskStep } from "./task-step.ts";
 
 /**
@@ -36,7 +38,7 @@ export const poolEntryStep: MakeTaskStep = (task, modules) => {
   };
 };
 
-export function sourcesOf(...[{ assignment }, { node }]: Parameters<MakeTaskStep>): readonly string[] {
+export function sourcesOf({ assignment }: LocalTask, { node }: TaskModules): readonly string[] {
   const mounts = assignment.spec?.container?.mounts ?? [];
   return mounts.flatMap(({ source }) => expandSource(source, templateFacts(assignment, node())) || []);
 }

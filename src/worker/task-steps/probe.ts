@@ -8,6 +8,7 @@ import { afterResult, type ProbeResult, type ProbeState, unknownsMax } from "../
 import type { RunningState } from "../tasks/container.ts";
 import type { LocalTask } from "../tasks/local-task.ts";
 import type { TaskModules } from "../tasks/modules.ts";
+import { sourcesOf } from "./pools.ts";
 import type { MakeTaskStep, TaskStep } from "./task-step.ts";
 
 /** The first probe of a new container comes this soon. */
@@ -76,7 +77,7 @@ class Probing implements TaskStep {
   }
 
   async #run(watch: Watch, container: Container): Promise<void> {
-    const { clock, random, quiesced } = this.#modules;
+    const { clock, random, quiesced, leases } = this.#modules;
     const task = this.#task;
     const probe = this.#probe;
     const beginMs = clock.monotonic();
@@ -86,10 +87,13 @@ class Probing implements TaskStep {
       await sleep(clock, waitMs, task.waits);
       if (this.#watch !== watch) return;
       const mark = quiesced.mark;
+      const askedMs = clock.now();
       const result = await this.#ask(watch, container);
       if (this.#watch !== watch || task.waits.aborted) return;
-      // A failure does not count if the container awaits a restart, or if a backup has held it during the probe.
-      const isExcused = result.kind !== "passed" && (task.isInterrupted || quiesced.hasHeld(task.id, mark));
+      // A failure does not count if the container awaits a restart, or if a backup or an expired lease has held it.
+      const wasFrozen = () => (leases?.frozenUntilMs({ sources: sourcesOf(task, this.#modules) }) ?? 0) >= askedMs;
+      const isExcused =
+        result.kind !== "passed" && (task.isInterrupted || quiesced.hasHeld(task.id, mark) || wasFrozen());
       if (!isExcused) this.#record(watch, afterResult(probe, watch.state, result, clock.monotonic() - beginMs));
       waitMs = watch.state.health === "starting" ? probe.startIntervalMs : probe.intervalMs;
     }

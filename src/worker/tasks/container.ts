@@ -17,7 +17,7 @@ const runningWithoutDetails: Container["state"] = { kind: "running", pid: 0, sta
 export type ContainerIdentity = Pick<ContainerSummary, "id" | "name" | "labels">;
 
 export type RunningState = Extract<Container["state"], { readonly kind: "running" | "paused" }>;
-type HealthEvaluator = (state: RunningState) => RunningState["health"];
+type HealthEvaluator = (state: RunningState, container: Pick<Container, "lastCheck">) => RunningState["health"];
 
 export interface TaskContainerOptions {
   readonly taskId: string;
@@ -65,7 +65,10 @@ export class TaskContainer {
     if (state.kind !== "running" && state.kind !== "paused") return observed;
     return {
       ...observed,
-      state: this.#evaluators.reduce((before, evaluator) => ({ ...before, health: evaluator(before) }), state),
+      state: this.#evaluators.reduce(
+        (before, evaluator) => ({ ...before, health: evaluator(before, observed) }),
+        state,
+      ),
     };
   }
 

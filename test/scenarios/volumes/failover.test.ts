@@ -63,6 +63,31 @@ test("a host that returns before the promotion thaws its task, and keeps its dat
   expect([w.home(), w.row()?.epoch, w.row()?.lease?.key === key]).toEqual([home, 1, false]);
 });
 
+test("the healthchecks that fail while a task is frozen do not end it, but the next one does", async () => {
+  const w = await startFailover();
+  const home = w.home();
+  const { engine } = home;
+  const running = () => engine.containers.filter(({ phase }) => phase.kind === "running").map(({ id }) => id);
+  const [id] = running();
+  home.cutLine();
+  await w.cluster.advance(21_000);
+  const lastCheck = { endMs: w.cluster.clock.now(), intervalMs: 60_000 };
+  const inspect = engine.inspect.bind(engine);
+  vi.spyOn(engine, "inspect").mockImplementation(async (...call) => {
+    const found = await inspect(...call);
+    const isFailing = found?.id === id && found.state.kind === "running";
+    return isFailing ? { ...found, lastCheck, state: { ...found.state, health: "unhealthy" } } : found;
+  });
+  // Any event has the container inspected.
+  engine.killProcess(id, { oom: "child" });
+  await w.cluster.advance(1_000);
+  home.healLine();
+  await w.untilHeld();
+  expect(running()).toEqual([id]);
+  lastCheck.endMs = w.cluster.clock.now();
+  await w.cluster.eventually("the unhealthy task has ended", () => !running().includes(id), 10_000);
+});
+
 test("a host whose daemon is dead freezes its task too, and starts none after a reboot while it is cut off", async () => {
   const w = await startFailover();
   const home = w.home();

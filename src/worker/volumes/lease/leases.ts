@@ -57,6 +57,8 @@ export class Leases {
    */
   #offered: readonly Hold[] = [];
   #reply = noGuard;
+  /** The wall time at which each hold was last renewed after it had expired. */
+  readonly #thawedMs = new Map<string, number>();
   #shutdown: "none" | "stopping" | "saved" = "none";
 
   constructor(modules: LeasesModules) {
@@ -131,6 +133,12 @@ export class Leases {
     return reply.holds.every((hold) => hold.isValid || !needs(user, hold));
   }
 
+  /** The wall time until which the guard has kept the task frozen: infinite while it does, and 0 if it never has. */
+  frozenUntilMs(user: Pick<LeaseUser, "sources">): number {
+    const holds = this.#reply.holds.filter((hold) => needs(user, hold));
+    return Math.max(0, ...holds.map(({ id, isValid }) => (isValid ? (this.#thawedMs.get(id) ?? 0) : Infinity)));
+  }
+
   mustStop(user: LeaseUser): boolean {
     return this.#shutdown !== "none" && this.isNeededBy(user);
   }
@@ -191,12 +199,14 @@ export class Leases {
   }
 
   #take(reply: GuardReply): GuardReply {
-    const { log, store } = this.#modules;
+    const { clock, log, store } = this.#modules;
     for (const { id, isValid, volumes } of reply.holds) {
       const wasValid = this.#reply.holds.find((hold) => hold.id === id)?.isValid ?? isValid;
       // @log The node reaches neither a leader nor the standby, which may take over. The tasks go on if it does not.
       if (wasValid && !isValid) log.warn("lease expired", { volumes: volumes.join(", ") });
-      if (!wasValid && isValid) log.info("lease renewed", { volumes: volumes.join(", ") });
+      if (wasValid || !isValid) continue;
+      log.info("lease renewed", { volumes: volumes.join(", ") });
+      this.#thawedMs.set(id, clock.now());
     }
     const leases = reply.holds.map(({ id, key, volumes, witness }) => ({ id, key, volumes, witness }));
     this.#reply = reply;
@@ -208,6 +218,6 @@ export class Leases {
   }
 }
 
-function needs({ sources }: LeaseUser, { volumes }: Hold): boolean {
+function needs({ sources }: Pick<LeaseUser, "sources">, { volumes }: Hold): boolean {
   return sources.some((source) => volumes.some((id) => isWithin(source, id)));
 }
