@@ -62,6 +62,7 @@ export {
 export { networkDigest, networkRowHash, networkRowKey } from "./networks/rows.ts";
 export * from "./networks/subnet.ts";
 export * from "./networks/subnet6.ts";
+export * from "./networks/ufw.ts";
 export * from "./networks/underlay.ts";
 export {
   hasLostPath,

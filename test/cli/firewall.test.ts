@@ -46,6 +46,14 @@ test("a command says what to allow for a new port without a rule", async () => {
   expect((await skep("service create --no-resolve-image --name c -p 80 a")).err).toContain(advice("30000/tcp"));
 });
 
+test("a port for SCTP gets a rule for before.rules, because the ufw command refuses it", async () => {
+  const { skep, report } = await start();
+  await report({ closedPorts: ["1-65535/tcp", "1-65535/sctp"] });
+  const { err } = await skep(`${create} a -p 80:80 -p 9000:9000/sctp a`);
+  expect(err).toContain("run 'ufw allow 80/tcp' there");
+  expect(err).toContain("'-A ufw-before-input -p sctp --dport 9000 -j ACCEPT' in /etc/ufw/before.rules");
+});
+
 test("with firewalld, it prints that program's command", async () => {
   const { skep, report } = await start();
   await report({ closedPorts: ["1-65535/tcp"], isFirewalld: true });

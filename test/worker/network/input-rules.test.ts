@@ -180,6 +180,8 @@ describe("firewalld", () => {
       false,
       "drop",
     ],
+    [[[{ reject: { type: "icmpv6" } }], [port, accept]], true, "accept"],
+    [[[{ reject: { type: "icmp" } }], [port, accept]], false, "drop"],
     [[[port, { limit: { rate: 5, per: "minute", burst: 5 } }, accept]], true, "rate 5/minute burst 5 packets accept"],
   ])("with %j, 80/tcp is open: %s", (lines, isOpen, copied) => {
     const rules = zonesOf(lines);
@@ -211,6 +213,9 @@ class Host {
   file: readonly KeptPort[] | undefined;
   table: string | undefined;
   isBusy = false;
+  /** Its unit is stopped, although ufw is enabled. */
+  isStopped = false;
+  bridges: Record<string, readonly string[]> = {};
   isMigrating = false;
   broken = "";
   guard!: PortGuard;
@@ -238,16 +243,17 @@ class Host {
         hasFirewalld: async () => false,
         ufwSetting: async () => (this.rules ? "enabled" : "disabled"),
         isUfwBusy: async () => this.isBusy,
+        devicesOf: async (bridge) => this.bridges[bridge] ?? [],
         keptPorts: { load: async () => this.file, save: (list) => Object.assign(this, { file: list }) },
       },
       call: async ({ command: [program], input }) => {
         if (program === this.broken) throw new Error(`${program} failed`);
-        if (program !== "nft") return program === "iptables" ? listing(this.rules ?? []) : "";
+        if (program !== "nft") return program === "iptables" && !this.isStopped ? listing(this.rules ?? []) : "";
         if (input !== undefined) this.table = input.includes("chain") ? input : undefined;
         return this.table;
       },
       ports: () => this.ports,
-      engineBridges: () => [],
+      engineBridges: () => Object.keys(this.bridges),
       isEngineShared: () => this.isMigrating,
       changed: () => {},
       clock: this.clock,
@@ -285,6 +291,26 @@ describe("the guard", () => {
     expect([host.table, host.guard.report]).toEqual([undefined, undefined]);
   });
 
+  test("keeps the copy through a restart of the firewall's unit, but not after its stop", async () => {
+    const host = await new Host({ file: [], ports: [http] }).start();
+    expect((await host.change({ isStopped: true })).guarded).toBe("80");
+    await host.clock.advance(10_000);
+    expect(host.table).toBeUndefined();
+  });
+
+  test("lets containers pass, but not a bridge that also has the host's interface", async () => {
+    const bridges = { br0: ["eth0", "veth1"], "br-1": ["veth2"] };
+    const host = await new Host({ file: [], ports: [http], bridges }).start();
+    expect(host.table).toContain('iifname { "br-1", "docker0", "lo", "skep0" } accept');
+  });
+
+  test("keeps a port for SCTP until before.rules restricts it", async () => {
+    const host = await new Host({ ports: [{ ...http, protocol: "sctp" }] }).start();
+    expect(host.kept).toEqual(["80/sctp"]);
+    await host.change({ rules: ["-A ufw-before-input -p sctp -m sctp --dport 80 -j DROP"] });
+    expect([host.guarded, host.kept]).toEqual(["80", []]);
+  });
+
   test("reports a copy that cannot be written, and repairs one that was deleted", async () => {
     const host = await new Host({ file: [], ports: [http], broken: "nft" }).start();
     expect(host.guard.report?.faults).toEqual([expect.stringContaining("cannot apply the firewall's rules")]);
@@ -296,6 +322,8 @@ describe("the guard", () => {
     ["a rule for all", [], [allow], false],
     ["a rule for one client", [], [`-s 192.0.2.7/32 ${allow}`], false],
     ["a new deny", [`-s 192.0.2.7/32 ${allow}`], [`-s 192.0.2.7/32 ${allow}`, deny], false],
+    ["a ban of one client", [], [`-s 192.0.2.7/32 ${deny}`], true],
+    ["a deny for all but one client", [], [`! -s 192.0.2.7/32 ${deny}`], false],
     ["a rule for another port", [], [allow.replace("80", "22")], true],
     ["a deny from before the upgrade", [deny], [deny], true],
     ["an allow behind that deny", [deny], [deny, allow], true],

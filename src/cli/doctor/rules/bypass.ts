@@ -1,5 +1,6 @@
 // Compares the published ports of a host with what its ufw or firewalld allows. NAT takes their packets past the input
 // rules. Skep's daemon applies those rules to the ports of services, but nothing applies them to `docker run -p`.
+import { ufwAdvice } from "../../../model/index.ts";
 import { addressFacing } from "../addresses.ts";
 import { type CheckResult, someOf, warning } from "../diagnostic.ts";
 import type { Host } from "../facts.ts";
@@ -25,16 +26,16 @@ export function firewallBypass(host: Host): { problems: readonly CheckResult[]; 
   const closed = having("closed").difference(open);
   const unknown = having("unknown").difference(open);
   const name = hasUfw ? "ufw" : "firewalld";
-  const remedy = ([number, protocol]: readonly string[]): string =>
+  const remedy = (port: string): string =>
     hasUfw
-      ? `To keep it open, run 'ufw allow ${number}/${protocol}'. Otherwise publish it on 127.0.0.1, or see 'Published ports and firewalls' in docs/reference/networking.md`
-      : `To keep it open, run 'firewall-cmd --permanent --add-port=${number}/${protocol} && firewall-cmd --reload'. Otherwise publish it on 127.0.0.1, or see 'Published ports and firewalls' in docs/reference/networking.md`;
+      ? `To keep it open, run ${ufwAdvice("allow", port)}. Otherwise publish it on 127.0.0.1, or see 'Published ports and firewalls' in docs/reference/networking.md`
+      : `To keep it open, run 'firewall-cmd --permanent --add-port=${port} && firewall-cmd --reload'. Otherwise publish it on 127.0.0.1, or see 'Published ports and firewalls' in docs/reference/networking.md`;
   return {
     problems: [...open].map((port) =>
       warning(
         "firewall-bypassed",
         `The published port ${port} is open to everyone, although ${name} does not allow that`,
-        remedy(port.split("/")),
+        remedy(port),
       ),
     ),
     note:

@@ -3,7 +3,7 @@
 import { listSome, rpcError } from "../../../base/index.ts";
 import { type FirewallReport, type KeptPort, type Node, NodeState } from "../../../gen/skep/v1/objects.ts";
 import { type PortConfig, PortProtocol, type ServiceSpec } from "../../../gen/skep/v1/specs.ts";
-import { isLoopbackOnly, nodeName, replacesAllTasks } from "../../../model/index.ts";
+import { isLoopbackOnly, nodeName, replacesAllTasks, ufwAdvice } from "../../../model/index.ts";
 import type { View } from "../../../store/index.ts";
 
 const namesMax = 10;
@@ -28,16 +28,19 @@ function closedPortWarnings(view: View, ports: ReadonlySet<string>): readonly st
   if (ports.size === 0) return [];
   const nodes = [...view.table("node").all()].flatMap((node) => {
     const closed = [...ports].filter((port) => firewallOf(node)?.closedPorts.some((range) => includes(range, port)));
-    return closed.length > 0 ? { name: nodeName(node), closed, owner: firewallName(firewallOf(node)) } : [];
+    const owner = firewallName(firewallOf(node));
+    // ufw needs other advice for SCTP.
+    const groups = Map.groupBy(closed, (port) => port.endsWith("/sctp")).values();
+    return [...groups].map((group) => ({ name: nodeName(node), closed: group, owner }));
   });
   return [...Map.groupBy(nodes, ({ owner, closed }) => owner + closed.join()).values()].map((all) => {
     const { closed = [], owner = "ufw" } = all[0] ?? {};
-    const port = closed.length === 1 ? `${closed[0]}` : "PORT";
+    const port = closed.length === 1 ? `${closed[0]}` : closed[0]?.endsWith("/sctp") ? "NUMBER/sctp" : "PORT";
     const names = listSome(all.map(({ name }) => name).sort(), namesMax);
     const [which, them] = closed.length === 1 ? ["port", "it"] : ["ports", "each"];
     return (
       `On ${names}, ${owner} has no rule for the published ${which} ${listSome(closed, namesMax)}, and blocks clients from ` +
-      `outside. To open ${them}, run '${owner === "ufw" ? `ufw allow ${port}` : firewallCmd(`--add-port=${port}`)}' there.`
+      `outside. To open ${them}, run ${owner === "ufw" ? ufwAdvice("allow", port) : `'${firewallCmd(`--add-port=${port}`)}'`} there.`
     );
   });
 }
@@ -86,10 +89,11 @@ export function keptPortRemedies(
       `'${firewallCmd(`--zone=ZONE --add-port=${port}`)}' for each active zone to keep it open`,
     ];
   const first = isDenied ? " and delete the rule that denies it," : "";
+  const forSome = `'ufw allow from ADDRESS to any port ${number} proto ${protocol}'${first} to admit only some clients`;
   return [
-    `'ufw ${isDenied ? "reject" : "deny"} ${port}' there to close it to all whom no earlier rule allows`,
-    `'ufw allow from ADDRESS to any port ${number} proto ${protocol}'${first} to admit only some clients`,
-    `'ufw allow ${port}'${first} to keep it open`,
+    `${ufwAdvice(isDenied ? "reject" : "deny", port)} there to close it to all whom no earlier rule allows`,
+    ...(protocol === "sctp" ? [] : [forSome]),
+    `${ufwAdvice("allow", port)}${first} to keep it open`,
   ];
 }
 

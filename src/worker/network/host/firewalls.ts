@@ -1,14 +1,17 @@
 // What the files of this host tell about ufw and firewalld.
 
 import { existsSync } from "node:fs";
-import { readFile, stat } from "node:fs/promises";
+import { readdir, readFile, stat } from "node:fs/promises";
 import type { Log } from "../../../base/index.ts";
 import type { HostFirewalls } from "../input-rules/read.ts";
 import { ListFile } from "./list-file.ts";
 
 export function hostFirewalls(dataDir: string, log: Log): HostFirewalls {
-  return { ufwSetting, isUfwBusy, hasFirewalld, keptPorts: new ListFile(`${dataDir}/firewall/kept-ports.json`, log) };
+  const keptPorts: HostFirewalls["keptPorts"] = new ListFile(`${dataDir}/firewall/kept-ports.json`, log);
+  return { ufwSetting, isUfwBusy, hasFirewalld, devicesOf, keptPorts };
 }
+
+const devicesOf = (bridge: string): Promise<string[]> => readdir(`/sys/class/net/${bridge}/brif`).catch(() => []);
 
 const hasFirewalld = async (): Promise<boolean> => existsSync("/run/firewalld");
 

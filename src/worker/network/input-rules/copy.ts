@@ -18,8 +18,9 @@ export interface GuardedPort extends Port {
 /** The clients that the copy of `ufw limit` remembers. Further clients are not limited. */
 const recentMax = 65_535;
 
-export function copyText(rules: InputRules, ports: readonly GuardedPort[], engineBridges: Iterable<string>): string {
-  const local = [...new Set(["lo", uplinkName, "docker0", ...engineBridges])].sort().map((name) => `"${name}"`);
+/** `bridges`: those of the engine that have only containers. */
+export function copyText(rules: InputRules, ports: readonly GuardedPort[], bridges: Iterable<string>): string {
+  const local = [...new Set(["lo", uplinkName, ...bridges])].sort().map((name) => `"${name}"`);
   const families = ["ipv4", "ipv6"] as const;
   const entries = families.flatMap((family) =>
     protocols.flatMap((protocol) => {

@@ -87,6 +87,8 @@ function ruleOf(chain: string, statements: readonly Json[], table: Table, strang
   const active = statements.filter((each) => !passive.some((name) => name in each));
   const last = active.at(-1) ?? { match: null };
   if ("match" in last || "limit" in last) return undefined;
+  // nft does not list a match of the family if the type of a `reject` implies it.
+  if (fieldsOf(last["reject"])["type"] === (stranger.family === "ipv4" ? "icmpv6" : "icmp")) return undefined;
   const [kind = ""] = Object.keys(last);
   const next = fieldsOf(last["jump"] ?? last["goto"])["target"];
   const target = typeof next === "string" ? { chain: next, isGoto: kind === "goto" } : verdicts[kind];

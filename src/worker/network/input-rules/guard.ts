@@ -24,6 +24,8 @@ const checkMs = 2_000;
 const settleMs = 500;
 /** After this many reads, the rules count although a reload has not ended. */
 const readsMax = 60;
+/** After this many reads without rules, a firewall counts as stopped. */
+const restartReads = 20;
 const faultsMax = 10;
 const faultLengthMax = 400;
 /** @limit Networks: ports that a node lists as open despite its firewall */
@@ -117,7 +119,8 @@ export class PortGuard {
         const before = listings;
         const wasBusy = await isReloading(this.#modules);
         listings = await listRules(this.#modules);
-        isSettled = !wasBusy && deepEqual(before, listings);
+        const mayReturn = listings.length === 0 && reads < restartReads && (await this.#mayRestart());
+        isSettled = !wasBusy && !mayReturn && deepEqual(before, listings);
       }
       const rules = rulesIn(listings);
       this.#listings = listings;
@@ -129,6 +132,12 @@ export class PortGuard {
     return true;
   }
 
+  /** Whether the rules may be gone only for a restart of the firewall's unit, which leaves no mark on the host. */
+  async #mayRestart(): Promise<boolean> {
+    const owner = this.#active?.rules.owner;
+    return owner === "firewalld" || (owner === "ufw" && (await this.#modules.firewalls.ufwSetting()) === "enabled");
+  }
+
   /** Notices that another program has changed or deleted the copy. */
   async #verify(): Promise<void> {
     if (!this.#written?.text) return;
@@ -137,7 +146,7 @@ export class PortGuard {
   }
 
   async #apply(): Promise<void> {
-    const { firewalls, engineBridges, changed } = this.#modules;
+    const { firewalls, changed } = this.#modules;
     const active = this.#active;
     // Without a firewall, the ports matter only for reporting an error, or for noting those that come from Docker.
     const isIdle = !active && !this.#errors.read && !this.#modules.isEngineShared();
@@ -149,7 +158,9 @@ export class PortGuard {
     const guarded = ports.filter((port) => !keptKeys.has(keyOf(port)));
     if (this.#listings !== undefined) {
       firewalls.keptPorts.save(this.#kept);
-      await this.#write(active && guarded.length > 0 ? copyText(active.rules, guarded, engineBridges()) : "");
+      await this.#write(
+        active && guarded.length > 0 ? copyText(active.rules, guarded, await this.#localBridges()) : "",
+      );
     }
     const errors = ports.length > 0 ? Object.values(this.#errors).flatMap((error) => error ?? []) : [];
     const faults = [...errors, ...(active ? skippedRules(active.rules, guarded) : [])];
@@ -167,6 +178,14 @@ export class PortGuard {
     if (deepEqual(next, this.#report)) return;
     this.#report = next;
     changed();
+  }
+
+  /** A user may add the host's own interface to a bridge of the engine. Clients from outside then arrive on it too. */
+  async #localBridges(): Promise<readonly string[]> {
+    const { firewalls, engineBridges } = this.#modules;
+    const all = ["docker0", ...engineBridges()];
+    const devices = await Promise.all(all.map((bridge) => firewalls.devicesOf(bridge)));
+    return all.filter((_, at) => devices[at]?.every((device) => device.startsWith("veth")));
   }
 
   #updateKept(ports: readonly PublishedPort[]): void {

@@ -33,7 +33,9 @@ export function portsToKeep(rules: InputRules, open: readonly PublishedPort[]): 
 }
 
 export function stillKept(rules: InputRules, kept: readonly KeptPort[]): readonly KeptPort[] {
-  const restricts = ({ target, holdsForStranger }: InputRule): boolean => target !== "accept" || !holdsForStranger;
+  // A ban of single clients is no decision about the others, and programs such as fail2ban add them by themselves.
+  const restricts = ({ target, holdsForStranger, matches }: InputRule): boolean =>
+    target === "accept" ? !holdsForStranger : !matches.some((match) => /^ip6? saddr (?!!=)/.test(match));
   const hasNewRestriction = (port: KeptPort): boolean =>
     rulesFor(rules, port).some((rule) => restricts(rule) && !port.rules.includes(rule.text));
   return kept.filter((port) => !admitsStrangers(rules, port) && !hasNewRestriction(port));

@@ -15,6 +15,8 @@ export interface HostFirewalls {
   isUfwBusy(): Promise<boolean>;
   /** Whether firewalld has run since the boot. */
   hasFirewalld(): Promise<boolean>;
+  /** The interfaces that are attached to a bridge. The engine names those of its containers `veth…`. */
+  devicesOf(bridge: string): Promise<readonly string[]>;
   /** A node that has ports and lacks this file comes from a release that followed no firewall. */
   readonly keptPorts: StateFile<KeptPort>;
 }

@@ -39,10 +39,11 @@ export function verdictOn(chains: InputChains, port: Port): Verdict {
   return { isOpen: walk("INPUT") !== "drop", skipped: [...skipped] };
 }
 
-/** The user's rules that name the port. */
+/** The user's rules that name the port. The `ufw` command knows no SCTP, so those rules are in before.rules. */
 export function rulesFor({ owner, ipv4, ipv6 }: InputRules, port: Port): readonly InputRule[] {
+  const own = port.protocol === "sctp" ? ["ufw-before-input", "ufw6-before-input"] : Object.values<string>(userChains);
   const all = [...ipv4, ...ipv6].flatMap(([chain, rules]) =>
-    owner === "firewalld" || chain === userChains.ipv4 || chain === userChains.ipv6 ? rules : [],
+    owner === "firewalld" || own.includes(chain) ? rules : [],
   );
   return all.filter((rule) => rule.ports !== undefined && covers(rule, port));
 }
