@@ -98,12 +98,14 @@ onRealHosts(...needs(["btrfs", "rsync"], "kills of a host with a pool", { timeou
         const standIn = `#!/bin/sh
           case "$*" in *${word}*) touch /srv/shop/reached; while [ -e /srv/shop/reached ]; do sleep 0.1; done; exit 1; esac
           exec /srv/shop/real/${program} "$@"`;
+        const write = `fallocate -l 16M $(mktemp -p ${shop.volumePath}/)`;
         const path = await shop.sh(`command -v ${program}`);
         await shop.sh(`rm -f reached; mkdir -p real; cp ${path} real; cat > ${program} <<'END'\n${standIn}\nEND
           chmod +x ${program}; mount --bind ${program} ${path}
-          until [ -e reached ]; do fallocate -l 16M $(mktemp -p ${shop.volumePath}/); sleep 0.1; done`);
+          until [ -e reached ]; do ${write}; sleep 0.1; done`);
         const release = () => shop.sh(`umount -l ${path}; rm reached`);
-        await dieAndRecover(release, async () => (await sizeOf()) > size);
+        // The growth may have followed a forecast, which ends with the daemon. So the writes go on.
+        await dieAndRecover(release, async () => (await sizeOf()) > size || shop.sh(write).then(() => false));
         const [length, blocks] = (await shop.sh(`stat -c '%s %b' ${shop.pool}/pool.img`)).split(" ").map(Number);
         expect(Number(blocks) * 512).toBeGreaterThanOrEqual(Number(length));
       });
