@@ -13,7 +13,7 @@ import { startSwarm } from "../support/swarm.ts";
 
 const withinMs = 180_000;
 const socket = "/var/run/docker.sock";
-const writes = "while :; do date > /d/index.html; sleep 0.1; done";
+const writes = "while :; do date > /d/new; mv /d/new /d/index.html; sleep 0.1; done";
 
 const project = () => ({
   services: {

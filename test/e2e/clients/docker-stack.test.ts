@@ -80,7 +80,10 @@ onRealHosts("docker stack", () => {
         expect(await tasks()).toBe(before);
       };
       save("stack.yml", stackFile);
-      save("key", "one");
+      // The swarm refuses a value that a rotation has replaced, also after the stack's removal.
+      const one = `one of ${version}`;
+      const two = `two of ${version}`;
+      save("key", one);
       save("page", '{{.Node.Hostname}} {{secret "/www/key"}}');
 
       if (!version.startsWith("20."))
@@ -97,14 +100,14 @@ onRealHosts("docker stack", () => {
           () => docker(`exec ${client?.id} /bin/busybox timeout 3 /bin/busybox wget -qO- ${address}/page`),
           patient,
         );
-      for (const name of ["web", "web1", "shop.test", "tasks.shop_web"]) await page(name).toBe("h2 one");
-      await page(`${h1.address}:8080`).toBe("h2 one");
+      for (const name of ["web", "web1", "shop.test", "tasks.shop_web"]) await page(name).toBe(`h2 ${one}`);
+      await page(`${h1.address}:8080`).toBe(`h2 ${one}`);
       await expectNoChange();
 
-      await h1.skep(["secret", "rotate", "shop_key", "-"], { input: "two" });
-      await page("web").toBe("h2 two");
+      await h1.skep(["secret", "rotate", "shop_key", "-"], { input: two });
+      await page("web").toBe(`h2 ${two}`);
       await expect(deploy()).rejects.toThrow("only updates to Labels are allowed: shop_key was rotated");
-      save("key", "two");
+      save("key", two);
       await expectNoChange();
       for (const line of [
         "secret inspect --pretty shop_key",

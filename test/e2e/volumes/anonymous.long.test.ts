@@ -109,7 +109,8 @@ onRealHosts("anonymous volumes", () => {
     expect(found.stdout).toBe("42\n");
 
     expect(explained.stdout).toContain("app keeps /bin, /db/data, /empty in anonymous volumes");
-    expect((planned.stdout + planned.stderr).match(/(?<=that it wrote at )[\w/]+/g)).toEqual(["/db/data"]);
+    // The label accepts the loss.
+    expect(planned.stdout + planned.stderr).not.toContain("that it wrote");
     const copies = await copiesOf("app");
     expect(copies.length).toBeGreaterThan(1);
     expect(copies.length).toBeLessThanOrEqual(4);
