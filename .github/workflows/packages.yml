@@ -8,7 +8,7 @@ jobs:
   release-run:
     strategy:
       fail-fast: false
-      matrix: { part: [ci, data, hosts, machine] }
+      matrix: { part: [ci, data, apps, hosts, machine] }
     uses: ./.github/workflows/long.yml
     with: { script: "test:release", args: "${{ matrix.part }} --again" }
   packages:

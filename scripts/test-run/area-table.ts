@@ -14,6 +14,7 @@ export interface Area {
 const internet = "networks/{cut-off,firewalld,firewalls,peer-routes,providers,tunnel-faults,ufw,zones}";
 const outages = "nodes/{mass-failure,new-manager,outage}";
 const disasters = "backups/{drill,host-loss,recovery,rolled-back-disk,survivor}";
+const retention = "backups/{deletions,erase,points}";
 const projectFiles = "images/{indexed-files,large-project,power-cut,project-files,synced-files}";
 
 /** `npm run test:times -- --check` prints the time of each area. */
@@ -41,7 +42,11 @@ export const areas: Readonly<Record<string, Area>> = {
     tests: ["access/", "services/secrets", "shared-swarm/"],
   },
   apps: { sources: ["examples/"], tests: ["apps/"] },
-  backups: { names: ["backups", "erasure", "quiesce", "restic"], tests: ["backups/", `!${disasters}`], isLarge: true },
+  backups: {
+    names: ["backups", "quiesce", "restic"],
+    tests: ["backups/", `!${disasters}`, `!${retention}`],
+    isLarge: true,
+  },
   certificates: { names: ["certificates"], tests: ["certificates/"] },
   clients: {
     sources: ["src/api/{*,attach/,decode/,encode/,events/,host/,relay/,routes/}", "src/docker/", "src/gotemplate/"],
@@ -121,6 +126,7 @@ export const areas: Readonly<Record<string, Area>> = {
   // One file, which waits for each failover.
   postgres: { sources: ["docs/guides/postgres.md", "examples/postgres/"], tests: ["manual/postgres"], isLarge: true },
   pools: { names: ["pools", "pool-names"], tests: ["volumes/pool"] },
+  retention: { names: ["erasure", "points", "restic"], tests: [retention] },
   standby: { names: ["standby", "standbys", "promotion"], tests: ["volumes/standby", "!volumes/standby-failover"] },
   failover: { names: ["failover", "lease", "leases"], tests: ["volumes/standby-failover"] },
   // One file, which emulates a machine.

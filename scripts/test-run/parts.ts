@@ -8,12 +8,10 @@ const onHosts = (directories: string): readonly string[] => directories.split(" 
 /** How the names of each part's jobs begin. `npm run test:times -- --check` prints the time of each part. */
 export const parts: Readonly<Record<string, readonly string[]>> = {
   ci: [".ci/", "npm run check", "readers of the manual", "test/cli/", "test/seeds", "test/sim/"],
-  data: onHosts("apps backups clients images volumes"),
-  hosts: [
-    ...onHosts("access certificates cli daily-work export jobs managers migration"),
-    ...onHosts("networks nodes previews releases services sites ui"),
-  ],
-  machine: onHosts("harness install manual shared-swarm upgrade week"),
+  data: onHosts("backups export volumes"),
+  apps: onHosts("apps clients images previews releases shared-swarm week"),
+  hosts: onHosts("access certificates cli daily-work jobs managers migration networks nodes services sites ui"),
+  machine: onHosts("harness install manual upgrade"),
 };
 
 export function partOf({ name }: Job): string | undefined {

@@ -189,7 +189,7 @@ describe("the record, after every job has passed", () => {
   test("a part chooses its jobs, and an unknown name is an error", () => {
     const statuses = statusesOf(jobs, new Map(), before);
     expect(jobsToRun(statuses, { names: ["data"] })).toEqual(jobs.filter((job) => partOf(job) === "data"));
-    expect(() => jobsToRun(statuses, { names: ["constructor"] })).toThrow("ci, data, hosts, machine");
+    expect(() => jobsToRun(statuses, { names: ["constructor"] })).toThrow("ci, data, apps, hosts, machine");
   });
 });
 
