@@ -5,7 +5,7 @@
 
 import { existsSync, renameSync } from "node:fs";
 import { mkdir, readdir, rm, stat } from "node:fs/promises";
-import { dirname, join, relative } from "node:path";
+import { join, relative } from "node:path";
 import { type Log, messageOf, SwarmError } from "../../../../base/index.ts";
 import type { PoolPoint, PoolStatus } from "../../../../gen/skep/v1/copies.ts";
 import type { TreeSize } from "../../../../gen/skep/v1/transfer.ts";
