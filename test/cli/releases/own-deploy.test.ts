@@ -143,7 +143,7 @@ test("after any command, the services are as they were before the failed deploy"
     if (releasesOf(cluster.store, "shop")[0]?.rollbackTo) undone += 1;
   }
   expect(undone).toBeGreaterThan(35);
-}, 120_000);
+});
 
 const user = (name: string) => `${name}:$2y$05$c4WoMPo3SXsafkva.HHa6uXQZWr7oboPiC2bT/r7q1BB8I2s0BRqC`;
 

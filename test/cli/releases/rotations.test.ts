@@ -81,7 +81,7 @@ test("no command starts a task with the replaced value", async () => {
     await attempt(shop, lines);
     expect.soft(shop.given, lines.join(" && ")).not.toContain("leaked");
   }
-}, 120_000);
+});
 
 test("nor does a series of commands, with a stale or a current file, and with the rows of format 10", async () => {
   const series = fc.array(fc.constantFrom(...forms), { minLength: 3, maxLength: 3 });
@@ -97,7 +97,7 @@ test("nor does a series of commands, with a stale or a current file, and with th
     numRuns: 10,
     endOnFailure: true,
   });
-}, 120_000);
+});
 
 test.each(["compose down", "service rm shop_app", "service update -d --secret-rm shop_key shop_app"])(
   "a rotation in the rows of format 10 is remembered after %s",
