@@ -72,7 +72,10 @@ const patterns: readonly (readonly [Cause, RegExp])[] = [
   ],
   // A read that failed for any other reason. restic then also calls the repository damaged.
   ["unread", /^Load\(<.*\) failed: (?!.*(not exist|no such file|context canceled))/],
-  ["damaged", /repository contains errors|is damaged|not found in (index|repository)|contains \d+ errors/i],
+  [
+    "damaged",
+    /repository contains errors|(is|could be) damaged|not found in (index|repository|the repository index)|contains \d+ errors/i,
+  ],
   ["failing", /returned error, retrying/],
 ];
 
@@ -165,6 +168,11 @@ export function parseComplaint(line: string): Complaint {
   const text = typeof message === "string" ? message : line;
   const retried = json === undefined ? /^(.{1,200}?) returned error, retrying/.exec(text)?.[1] : undefined;
   return { text, retried, skipsFile: fieldOf(json, "message_type") === "error" || undeleted.test(text) };
+}
+
+/** Before 0.20, `restic snapshots` leaves out what it cannot read, and exits with 0. A snapshot may also just be gone. */
+export function omitsSnapshots(line: string): boolean {
+  return /^(could not load snapshots|Ignoring ")/.test(line) && causeOf(parseComplaint(line)) !== "noSnapshot";
 }
 
 export function causeOf({ text }: Complaint): Cause | undefined {

@@ -154,6 +154,50 @@ describe(...needs(["restic"], "restic", { timeout: 240_000 }), () => {
     await expect(buffer(restic.readStream(node, id, signal))).rejects.toThrow("the snapshot is not in");
   });
 
+  test("lists all snapshots or none, so that an older one does not pass for the latest", async () => {
+    const { id } = await restic.saveStream(node, bytesOf(randomBytes(100)), facts, call);
+    const file = pathOf("snapshots", id);
+    const bytes = readFileSync(file);
+    rmSync(file);
+    writeFileSync(file, Buffer.from(bytes).fill(0, 40, 50));
+    await expect(restic.snapshots(node, signal)).rejects.toThrow(new RegExp(`is damaged.*${id.slice(0, 8)}`));
+    rmSync(file);
+  });
+
+  test.each([
+    ["/snapshots/", 403, "denied access"],
+    [`/snapshots/${"a".repeat(64)}`, 403, "denied access"],
+    [`/snapshots/${"a".repeat(64)}`, 404, undefined],
+  ])("a listing in which %s gets %i", async (failing, status, text) => {
+    let hasExpired = false;
+    const url = await serve((request, response) => {
+      const path = request.url?.slice(`/${volume.name}`.length) ?? "";
+      hasExpired ||= path === failing && status === 404;
+      if (path === failing) return void response.writeHead(status).end();
+      if (!path.endsWith("/")) {
+        const content = readFileSync(pathOf(path));
+        return void response.setHeader("Content-Length", content.length).end(content);
+      }
+      const listed = readdirSync(pathOf(path)).map((name) => ({ name, size: statSync(pathOf(path, name)).size }));
+      if (path === "/snapshots/" && !hasExpired) listed.push({ name: "a".repeat(64), size: 300 });
+      response.setHeader("Content-Type", "application/vnd.x.restic.rest.v2").end(JSON.stringify(listed));
+    });
+    const listing = restic.snapshots({ ...volume, url }, signal);
+    if (text) await expect(listing).rejects.toThrow(text);
+    else expect(await listing).toEqual(await restic.snapshots(volume, signal));
+  });
+
+  test("calls a parent damaged that a repair has left without its data, so that the caller saves all files", async () => {
+    const own = repository("repaired");
+    await restic.create(own, signal);
+    sh("mkdir -p d/tree; head -c 3000000 /dev/urandom >d/tree/f");
+    const save = (parentId?: string) => restic.savePoint(own, join(directory, "d/tree"), facts, { signal, parentId });
+    const { id } = await save();
+    sh(`find target/repaired/data -size +2M -delete
+      RESTIC_PASSWORD=${recoveryKey} ${programPath("restic")} --no-cache --repo target/repaired repair index`);
+    await expect(save(id)).rejects.toMatchObject({ kind: "FailedPrecondition" });
+  });
+
   test(...needs(["rclone"], "notices that a target refuses deletions"), async () => {
     const args = ["serve", "restic", "--config=/dev/null", "--append-only", "--addr=127.0.0.1:0", volume.url];
     const server = spawn(programPath("rclone"), args);

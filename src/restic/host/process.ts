@@ -10,7 +10,7 @@ import { killGroup, startSupervised, systemClock } from "../../base/host/index.t
 import { atMost, drained, onAbort, SwarmError } from "../../base/index.ts";
 import type { Repository } from "../../gen/skep/v1/transfer.ts";
 import { accessOf, sshLogName } from "../access.ts";
-import { failureOf, parseComplaint, ResticFailure } from "../failures.ts";
+import { failureOf, omitsSnapshots, parseComplaint, ResticFailure } from "../failures.ts";
 import { type AbortReason, type Patience, tickMs, Watchdog, type Work } from "../watchdog.ts";
 
 export interface Invocation {
@@ -25,6 +25,8 @@ export interface Invocation {
   readonly wrapper?: readonly string[];
   /** restic may go on without a file. The call then fails only at its end, as `incomplete`. */
   readonly maySkipFiles?: boolean;
+  /** The call fails if restic leaves a snapshot out of its list. */
+  readonly listsSnapshots?: boolean;
   /** Gets restic's PID, and returns a function that is called at its end. */
   readonly onStart?: (pid: number) => ((hasSucceeded: boolean) => void) | undefined;
   readonly cwd?: string;
@@ -111,15 +113,17 @@ class Run {
   readonly #exit: Promise<number | undefined>;
   readonly #complaintsRead: Promise<unknown>;
   readonly #cleanups: (() => void)[];
+  readonly #listsSnapshots: boolean;
   #stopped: { readonly error: unknown } | undefined;
 
   constructor(
     child: ChildProcess,
-    { repository, signal, input, source, maySkipFiles = false }: Invocation,
+    { repository, signal, input, source, maySkipFiles = false, listsSnapshots = false }: Invocation,
     patience: Patience,
   ) {
     this.#child = child;
     this.#repository = repository;
+    this.#listsSnapshots = listsSnapshots;
     this.#watchdog = new Watchdog(patience);
     this.#exit = new Promise((resolve) => {
       child.once("exit", (code) => resolve(code ?? undefined));
@@ -156,6 +160,8 @@ class Run {
       this.#stop(error);
     }
     const code = this.#stopped ? undefined : await this.#exit;
+    // restic's exit can be noticed before its last complaint.
+    if (code === 0 && this.#listsSnapshots) await atMost(systemClock, tickMs, this.#complaintsRead);
     if (this.#stopped) throw this.#stopped.error;
     if (code === 0) return;
     if (code === undefined)
@@ -214,8 +220,9 @@ class Run {
     const complaint = parseComplaint(line);
     // The first and the last lines are kept, and those in the middle are dropped.
     if (this.#lines.push(complaint.text.slice(0, lineLengthMax)) > linesKept) this.#lines.splice(linesKept / 2, 1);
-    // Without this, restic would save a snapshot that lacks the file.
-    this.#abortFor(complaint.skipsFile && !maySkipFiles ? "failing" : this.#watchdog.complained(complaint));
+    // Without this, restic would save a snapshot that lacks the file, or an older backup would pass for the latest.
+    const isPartial = (complaint.skipsFile && !maySkipFiles) || (this.#listsSnapshots && omitsSnapshots(line));
+    this.#abortFor(isPartial ? "failing" : this.#watchdog.complained(complaint));
   }
 
   #abortFor(outcome: AbortReason | undefined): void {

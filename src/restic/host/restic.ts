@@ -25,7 +25,7 @@ import {
   type SavedName,
   type SnapshotFacts,
 } from "../../model/index.ts";
-import { hasFailedWith, ResticFailure } from "../failures.ts";
+import { type Cause, hasFailedWith, ResticFailure } from "../failures.ts";
 import {
   attachmentName,
   parseSavedFile,
@@ -199,9 +199,12 @@ export class HostRestic implements Restic {
   ): Promise<string | undefined> {
     const target = `${path}.download`;
     const name = basename(path);
-    await rm(target, { recursive: true, force: true });
-    await makeDirectories(target, 0o700);
-    await this.withCache(repository, () => this.#restore(repository, checkedId(snapshotId), target, call));
+    // A prune may repack the data after restic has read the index, which looks like damage.
+    await againAfter("damaged", async () => {
+      await rm(target, { recursive: true, force: true });
+      await makeDirectories(target, 0o700);
+      await this.withCache(repository, () => this.#restore(repository, checkedId(snapshotId), target, call));
+    });
     if (!(await lstat(join(target, name)).catch(() => undefined))?.isDirectory())
       throw new SwarmError(
         "FailedPrecondition",
@@ -297,8 +300,10 @@ export class HostRestic implements Restic {
     return this.#locks.unlocked(invocation, (each) => this.#calls.text(each));
   }
 
+  /** From 0.20 on, restic fails if a snapshot expires during the listing. */
   #list(repository: Repository, signal: AbortSignal): Promise<string> {
-    return this.#calls.text({ repository, args: ["snapshots", "--json"], isReadOnly: true, signal });
+    const listing = { repository, args: ["snapshots", "--json"], isReadOnly: true, listsSnapshots: true, signal };
+    return againAfter("noSnapshot", () => this.#calls.text(listing));
   }
 
   async #forget(repository: Repository, snapshotIds: readonly string[], signal: AbortSignal): Promise<void> {
@@ -383,4 +388,9 @@ function readingInPlace(path: string, pass: Pick<DraftPass, "parentId" | "attach
 function checkedId(id: string): string {
   if (isSnapshotId(id)) return id;
   throw new SwarmError("InvalidArgument", `${JSON.stringify(id)} is not a valid snapshot ID`);
+}
+
+/** Repeats a read once. Reads take no lock, so another call may have deleted a file that the first one needed. */
+function againAfter<T>(cause: Cause, read: () => Promise<T>): Promise<T> {
+  return read().catch((error: unknown) => (hasFailedWith(error, cause) ? read() : Promise.reject(error)));
 }
