@@ -28,6 +28,7 @@ import {
   execWindowsOf,
 } from "../model/index.ts";
 import { type ProbeRequest } from "./probe/probe.ts";
+import { type PauseModules, pastOwnPause } from "./volumes/past-pause.ts";
 
 /** Opens the stream of a command to the leader. The stream ends when `reports` throws. */
 export type AttachExec = (reports: AsyncIterable<ExecReport>) => AsyncIterable<ExecOrder>;
@@ -46,7 +47,7 @@ export interface ExecKiller {
   kill(pid: number, container: { readonly id: string; readonly pid: number }): Promise<void>;
 }
 
-export interface ExecModules {
+export interface ExecModules extends PauseModules {
   readonly awaitingClient?: AwaitingClient;
   readonly dialPort?: DialPort | undefined;
   readonly engine: Engine;
@@ -158,7 +159,8 @@ export class ExecRun {
   async #start(command: ExecCommand): Promise<void> {
     const { log } = this.#modules;
     log.info("exec started in a container of this node", { exec: this.#id, container: command.containerId });
-    this.#process = await this.#open(command, this.#done.signal);
+    const { signal } = this.#done;
+    this.#process = await pastOwnPause(command.containerId, () => this.#open(command, signal), this.#modules, signal);
     this.#command = command;
     if (!this.#process) throw new SwarmError("Unimplemented", "the embedded engine cannot run commands");
     // Engines before API 1.42 start every terminal without a size.

@@ -296,8 +296,8 @@ export class Worker {
         () => this.#runSignal,
       ),
       exec: (offer, attach) => {
-        if (this.#runSignal)
-          void new ExecRun(offer, { ...modules, awaitingClient: this.#awaitingClient }).run(attach, this.#runSignal);
+        const own = { ...modules, awaitingClient: this.#awaitingClient, quiesced: this.#tasks.quiesced };
+        if (this.#runSignal) void new ExecRun(offer, own).run(attach, this.#runSignal);
       },
       reporter: this.#reporter,
       known: () => this.#tasks.known,

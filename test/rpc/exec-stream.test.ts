@@ -13,6 +13,7 @@ import { execPieceBytesMax, execWindowBytes } from "../../src/model/index.ts";
 import { type ExecCalls, execBinding } from "../../src/rpc/index.ts";
 import { dialExec } from "../../src/rpc/services/exec-framed.ts";
 import { ExecRun } from "../../src/worker/exec.ts";
+import { QuiescedVolumes } from "../../src/worker/volumes/quiesced.ts";
 import { sourceOf, testSwarm } from "../support/pki.ts";
 import { testServer } from "../support/rpc.ts";
 
@@ -52,7 +53,7 @@ async function aRelay(command: ExecProcess, signal: AbortSignal): Promise<Relay>
   onTestFinished(() => server.close());
   const engine = { exec: async () => command } as unknown as Engine;
   const offer = (_: string, offered: ExecOffer): boolean => {
-    const run = new ExecRun(offered, { engine, log: silentLog });
+    const run = new ExecRun(offered, { engine, log: silentLog, clock: systemClock, quiesced: new QuiescedVolumes() });
     void run.run((reports) => dialExec({ addr: server.addr, credentials }, reports, systemClock), signal);
     return true;
   };

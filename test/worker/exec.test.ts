@@ -4,8 +4,11 @@ import type { Engine } from "../../src/engine/index.ts";
 import { ExecCommand, type ExecOrder, type ExecReport } from "../../src/gen/skep/v1/exec.ts";
 import { execWindowBytes } from "../../src/model/index.ts";
 import { ExecRun } from "../../src/worker/exec.ts";
+import { QuiescedVolumes } from "../../src/worker/volumes/quiesced.ts";
+import { VirtualClock } from "../simulator/index.ts";
 
 const kib = 1024;
+const modules = { log: silentLog, clock: new VirtualClock(), quiesced: new QuiescedVolumes() };
 
 test("waiting pieces of stdout are joined, but no tiny piece and no stderr", async () => {
   const sizes = [100 * kib, 100 * kib, 100 * kib, 5, 2 * kib, -2 * kib, 2 * kib, 2 * kib];
@@ -23,7 +26,7 @@ test("waiting pieces of stdout are joined, but no tiny piece and no stderr", asy
       if (report?.$case === "stdout" || report?.$case === "stderr") received.push(report);
     }
   }
-  const run = new ExecRun({ execId: "e", windowBytes: execWindowBytes }, { engine, log: silentLog });
+  const run = new ExecRun({ execId: "e", windowBytes: execWindowBytes }, { engine, ...modules });
   await run.run(leader, new AbortController().signal);
   const lengths = received.map(({ $case, value }) => ($case === "stderr" ? -value.length : value.length));
   expect(lengths).toEqual([200 * kib, 100 * kib, 5, 2 * kib, -2 * kib, 4 * kib]);

@@ -14,8 +14,11 @@ import {
   type Restic,
   type RestoreCall,
   type SnapshotFacts,
+  stackIn,
+  stackLabel,
 } from "../../model/index.ts";
 import { taskIdOf, taskLabel } from "../container/names.ts";
+import { type PauseModules, pastOwnPause } from "../volumes/past-pause.ts";
 import type { ArchiveFacts, Bytes, Step, StepResult } from "../volumes/transfer/files.ts";
 import {
   keepSyncStates,
@@ -41,7 +44,10 @@ export interface MarkedExecs {
   end(variable: string): Promise<void>;
 }
 
-export interface BackupStepsModules extends Omit<InPlaceModules, "restic" | "attachmentOf">, SyncStateModules {
+export interface BackupStepsModules
+  extends Omit<InPlaceModules, "restic" | "attachmentOf">,
+    SyncStateModules,
+    PauseModules {
   readonly nodeId: string;
   readonly execs?: MarkedExecs | undefined;
   readonly engine: Engine;
@@ -139,9 +145,11 @@ export class BackupSteps {
     return { saved: { id, bytes: 0, addedBytes: 0 } };
   }
 
-  async dump(step: Step): Promise<StepResult> {
+  async dump(volume: EngineVolume | undefined, step: Step): Promise<StepResult> {
     const { order } = step;
-    const facts = factsOf(order, "dump", { labels: {}, idMapping: "" });
+    // By this label, `stack erase` spares the dumps of another stack that had a volume of the same name.
+    const stack = stackIn(volume?.labels);
+    const facts = factsOf(order, "dump", { labels: stack ? { [stackLabel]: stack } : {}, idMapping: "" });
     await this.#endingLeftOver;
     // A dump below `leastBytes` suggests lost data. It is not saved, and its size is reported instead.
     let shortBytes: number | undefined;
@@ -317,9 +325,10 @@ export class BackupSteps {
     const { engine } = this.#modules;
     const { taskId = "", argv = [] } = order.dump ?? {};
     if (taskId === "" || argv.length === 0) throw new SwarmError("InvalidArgument", "the request specifies no dump");
-    if (engine.exec === undefined) throw new SwarmError("Unimplemented", "its engine cannot run a dump");
+    const exec = engine.exec?.bind(engine);
+    if (exec === undefined) throw new SwarmError("Unimplemented", "its engine cannot run a dump");
     const container = (await engine.list({ [taskLabel]: "" }, signal)).find(
-      (each) => each.state === "running" && taskIdOf(each) === taskId,
+      (each) => ["running", "paused"].includes(each.state) && taskIdOf(each) === taskId,
     );
     if (container === undefined) throw new SwarmError("FailedPrecondition", `task ${taskId} is not running`);
     const config = {
@@ -331,7 +340,7 @@ export class BackupSteps {
       hasInput: false,
       terminal: undefined,
     };
-    const command = await engine.exec(config, signal);
+    const command = await pastOwnPause(container.id, () => exec(config, signal), this.#modules, signal);
     await this.#trackDump(order.moveId, container.id, command);
     let complaint = "";
     for await (const { stream, payload } of command.output) {

@@ -8,11 +8,12 @@ import type { ContainerMemo } from "../state.ts";
 import type { LocalTask } from "../tasks/local-task.ts";
 import { isRunning, toFailure } from "../tasks/step.ts";
 import { endTask, startOf } from "../tasks/stop-once.ts";
+import { pastOwnPause } from "../volumes/past-pause.ts";
 import type { MakeTaskStep } from "./task-step.ts";
 
 const retryMs = 1_000;
 
-export const hooksStep: MakeTaskStep = (task, { engine, clock, log }) => {
+export const hooksStep: MakeTaskStep = (task, { engine, clock, log, quiesced }) => {
   const { container, isOneOff } = task.assignment.spec ?? {};
   const exec = engine.exec?.bind(engine);
   if (!container?.hooks || isOneOff || !exec) return undefined;
@@ -24,7 +25,8 @@ export const hooksStep: MakeTaskStep = (task, { engine, clock, log }) => {
     const run = async (signal: AbortSignal): Promise<void> => {
       for (const [at, { command: argv, privileged: isPrivileged, ...rest }] of hooks.entries()) {
         const config = { ...rest, containerId: task.name, argv, isPrivileged, hasInput: false, terminal: undefined };
-        const started = await exec(config, signal);
+        const id = "id" in task.container.observed ? task.container.observed.id : "";
+        const started = await pastOwnPause(id, () => exec(config, signal), { clock, quiesced }, signal);
         for await (const _ of started.output) continue;
         const code = await started.exitCode();
         if (code !== 0) throw new SwarmError("Unknown", `hook ${at + 1} exited with status ${code}`);

@@ -36,7 +36,7 @@ export interface TransferStepsModules
   extends EngineModules,
     Pick<PullModules, "imageCollector">,
     SyncStateModules,
-    Pick<BackupStepsModules, "nodeId" | "execs"> {
+    Pick<BackupStepsModules, "nodeId" | "execs" | "quiesced"> {
   readonly files: VolumeFiles;
   readonly quiescer: Quiescer;
   readonly random: Random;
@@ -192,7 +192,7 @@ export class TransferSteps {
       case TransferStep.LOAD:
         return this.#backups.load(await this.#volumes.staging(step), step);
       case TransferStep.DUMP:
-        return this.#backups.dump(step);
+        return this.#backups.dump(await this.#volumes.find(order.volume, step.signal), step);
       case TransferStep.SAVE_PATHS:
         return this.#backups.savePaths(step);
       case TransferStep.RESTORE_PATHS:
