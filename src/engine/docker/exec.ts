@@ -1,7 +1,17 @@
 // Runs a process in a container with Docker's calls: create, start on a raw connection, resize, and inspect.
 
 import type { Socket } from "node:net";
-import { type Clock, own, SwarmError, singleChunk, sleep, tryParseJson, Wake, writeAndFree } from "../../base/index.ts";
+import {
+  type Clock,
+  isKind,
+  own,
+  SwarmError,
+  singleChunk,
+  sleep,
+  tryParseJson,
+  Wake,
+  writeAndFree,
+} from "../../base/index.ts";
 import { bounds } from "../bounds.ts";
 import type { ExecConfig, ExecProcess } from "../exec.ts";
 import { deadlineError } from "./errors.ts";
@@ -44,7 +54,9 @@ export async function startExec(config: ExecConfig, calls: ExecCalls, signal: Ab
   }
   const connection = await calls.upgrade(path`/exec/${id}/start`, { ...call, body: { ...tty } });
   const streams = streamsOf(connection, config);
-  const pid = () => waitForPid(id, calls, call);
+  // An engine forgets its execs when it restarts, although live restore keeps their processes.
+  let knownPid: number | undefined;
+  const pid = async () => (knownPid ??= await waitForPid(id, calls, call));
   const guard = async () => guardProcess(connection.socket, await pid(), containerId);
   // If the connection breaks, the guard kills the process, so that it does not take half of its input for the whole.
   const isGuarded = config.endsWithClient && hasInput && !terminal;
@@ -55,7 +67,7 @@ export async function startExec(config: ExecConfig, calls: ExecCalls, signal: Ab
       await calls.send("POST", path`/exec/${id}/resize`, { ...call, query: { h, w } });
     },
     pid,
-    exitCode: () => waitForExitCode(id, calls, call),
+    exitCode: () => waitForExitCode(id, containerId, calls, call),
   };
 }
 
@@ -102,17 +114,26 @@ async function waitForPid(id: string, calls: ExecCalls, call: Call): Promise<num
   return undefined;
 }
 
-async function waitForExitCode(id: string, calls: ExecCalls, call: Call): Promise<number> {
+async function waitForExitCode(id: string, containerId: string, calls: ExecCalls, call: Call): Promise<number> {
   const { clock } = calls;
   const untilMs = clock.monotonic() + exitTimeoutMs;
   while (clock.monotonic() < untilMs) {
-    const { body } = await calls.send("GET", path`/exec/${id}/json`, call).catch((error: unknown) => {
-      const isGone = error instanceof SwarmError && error.kind === "NotFound";
-      throw isGone ? new SwarmError("Aborted", "the task's container has exited") : error;
+    const { body } = await calls.send("GET", path`/exec/${id}/json`, call).catch(async (error: unknown) => {
+      throw isKind(error, "NotFound") ? await forgottenError(containerId, calls, call) : error;
     });
     const { Running, ExitCode } = object(tryParseJson(body));
     if (Running === false && typeof ExitCode === "number") return ExitCode;
     await sleep(clock, exitPollMs, call.signal);
   }
   throw deadlineError(call.what, exitTimeoutMs);
+}
+
+/** Says why the engine no longer knows an exec. */
+async function forgottenError(containerId: string, calls: ExecCalls, call: Call): Promise<SwarmError> {
+  const response = await calls
+    .send("GET", path`/containers/${containerId}/json`, call)
+    .catch((error: unknown) => (isKind(error, "NotFound") ? undefined : Promise.reject(error)));
+  return object(object(tryParseJson(response?.body ?? ""))["State"])["Running"] === true
+    ? new SwarmError("Unavailable", "the engine or the container has restarted, and the command may still be running")
+    : new SwarmError("Aborted", "the task's container has exited");
 }
