@@ -42,6 +42,12 @@ describe("service logs", () => {
     expect([io.out(), io.err()]).toEqual([expect.stringContaining("one"), expect.stringContaining("plain text")]);
   });
 
+  it("takes an empty time for none", async () => {
+    const { io, asked } = logIo([frame(1, `${details} one\n`)]);
+    expect(await runCli(["service", "logs", "--since", "", "--until", "", "web"], io)).toBe(0);
+    expect(asked.filter((path) => /since|until|removed/.test(path))).toEqual([]);
+  });
+
   it.each([
     ["--until 5 -f", "--until and --follow cannot be used together"],
     ["--since 1h --until 2h", "--until must not be before --since"],

@@ -24,7 +24,7 @@ export const pastFlags = {
 
 /** Undefined: the command shows the present. */
 export function pastQueryOf(flags: PeriodFlags, nowMs: number): Query | undefined {
-  if (flags.since === undefined && flags.until !== undefined) throw new CliError("--until needs --since");
+  if (!flags.since && flags.until) throw new CliError("--until needs --since");
   const query = periodQuery(flags, nowMs);
   if (Number(query.since) >= Number(query.until || Infinity)) throw new CliError("--since must be before --until");
   return query.since === undefined ? undefined : query;

@@ -59,7 +59,7 @@ async function findSource(name: string, flags: LogFlags, client: Client) {
 
 /** The removed services whose logs these flags can read, oldest first. An older daemon lists none. */
 export async function removedServices(flags: LogFlags, client: Client): Promise<readonly RemovedService[]> {
-  if (flags.since === undefined && !flags.failed) return [];
+  if (!flags.since && !flags.failed) return [];
   return (await unlessNotFound(client.get<readonly RemovedService[]>("/skep/v1/services/removed"))) ?? [];
 }
 
@@ -103,9 +103,9 @@ export function logQuery(given: LogFlags, nowMs: number): Query {
 
 export type PeriodFlags = Pick<LogFlags, "since" | "until">;
 
+/** As in Docker, an empty value is like none, so a script can pass a variable that is not set. */
 export function periodQuery(flags: PeriodFlags, nowMs: number) {
-  const stamp = (name: keyof PeriodFlags) =>
-    flags[name] === undefined ? undefined : sinceStamp(flags[name], nowMs, name);
+  const stamp = (name: keyof PeriodFlags) => (flags[name] ? sinceStamp(flags[name], nowMs, name) : undefined);
   return { since: stamp("since"), until: stamp("until") };
 }
 

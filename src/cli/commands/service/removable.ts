@@ -26,6 +26,8 @@ export interface Removable {
   readonly givesAccess?: boolean;
   /** The flag that users confuse with this one. */
   readonly neighbour?: RemovalFlag;
+  /** The flag that sets such an entry with `NAME=VALUE`. */
+  readonly adder?: "container-label-add" | "env-add" | "label-add";
   readonly entries: (spec: ServiceSpec) => readonly Entry[];
   /** Says where else the service has such access from. */
   readonly elsewhere?: (spec: ServiceSpec) => string | undefined;
@@ -50,6 +52,7 @@ export const removables: Readonly<Record<RemovalFlag, Removable>> = {
   "container-label-rm": {
     noun: "container label",
     neighbour: "label-rm",
+    adder: "container-label-add",
     entries: (spec) => Object.entries(containerOf(spec).Labels ?? {}).map(pairEntry),
   },
   "device-cgroup-rule-rm": {
@@ -83,7 +86,11 @@ export const removables: Readonly<Record<RemovalFlag, Removable>> = {
     entries: (spec) =>
       (containerOf(spec).DNSConfig?.Search ?? []).map(spelled((text) => text.trim().toLowerCase().replace(/\.$/, ""))),
   },
-  "env-rm": { noun: "variable", entries: (spec) => (containerOf(spec).Env ?? []).map(cut).map(pairEntry) },
+  "env-rm": {
+    noun: "variable",
+    adder: "env-add",
+    entries: (spec) => (containerOf(spec).Env ?? []).map(cut).map(pairEntry),
+  },
   "group-rm": {
     noun: "group",
     givesAccess: true,
@@ -93,6 +100,7 @@ export const removables: Readonly<Record<RemovalFlag, Removable>> = {
   "label-rm": {
     noun: "label",
     neighbour: "container-label-rm",
+    adder: "label-add",
     entries: (spec) => Object.entries(spec.Labels ?? {}).map(pairEntry),
   },
   "mount-rm": {

@@ -10,6 +10,7 @@
 import { goQuote, listSome, shellQuote, truncate } from "../../../base/index.ts";
 import { keptCapabilities, type PortConfig, type ServiceSpec } from "../../../docker/index.ts";
 import { CliError } from "../../errors.ts";
+import { cut } from "../../flags/pairs.ts";
 import { parsePublish } from "../../flags/publish.ts";
 import { type Entry, type RemovalFlag, removables } from "./removable.ts";
 import type { UpdateValues } from "./update-flags.ts";
@@ -38,13 +39,14 @@ export interface Change {
 /** Returns the warnings. @throws CliError if something may stay that the user believes to be gone */
 export function checkRemovals(flags: UpdateValues, change: Change): readonly string[] {
   return [
-    ...flagNames.flatMap((flag) => (flags[flag] ?? []).flatMap((text) => checkRemoval(flag, text, change))),
+    ...flagNames.flatMap((flag) => (flags[flag] ?? []).flatMap((text) => checkRemoval(flag, text, flags, change))),
     ...portWarnings(flags, change),
     ...capabilityWarnings(flags, change.after),
   ];
 }
 
-function checkRemoval(flag: RemovalFlag, given: string, { before, after, networkIds }: Change): readonly string[] {
+function checkRemoval(flag: RemovalFlag, given: string, flags: UpdateValues, change: Change): readonly string[] {
+  const { before, after, networkIds } = change;
   const { noun, givesAccess, neighbour, entries, elsewhere } = removables[flag];
   const text = (flag === "network-rm" && networkIds.get(given)) || given;
   const had = entries(before);
@@ -63,13 +65,21 @@ function checkRemoval(flag: RemovalFlag, given: string, { before, after, network
   const refusal = (advice: string) => new CliError(`${missing}: ${advice}. Nothing was changed.`);
   // `neighbour` is the flag that users confuse with this one, so the value may have been meant for it.
   for (const each of neighbour ? [flag, neighbour] : [flag]) {
-    const meant = removables[each].entries(before).filter((entry) => isMatch(entry, text) || entry.resembles?.(text));
+    const meant = untouched(each, flags, change).filter((entry) => isMatch(entry, text) || entry.resembles?.(text));
     if (meant.length > 0) throw refusal(`use ${flagsFor(each, meant)}`);
   }
   if (hint) throw refusal(hint);
   if (!givesAccess || had.length === 0) return [`${missing}, so --${flag} changes nothing`];
   if (flag === "network-rm") throw refusal(`see 'skep service inspect --pretty ${before.Name}'`);
   throw refusal(`it has ${listSome([...new Set(had.map(({ name }) => name))], namesMax)}`);
+}
+
+/** The entries that the command neither removes nor sets. The user has thought of the others. */
+function untouched(flag: RemovalFlag, flags: UpdateValues, { before, after }: Change): readonly Entry[] {
+  const { entries, adder } = removables[flag];
+  const set = (adder && flags[adder])?.map((text) => cut(text)[0]) ?? [];
+  const kept = new Set(entries(after).map(({ name }) => name));
+  return entries(before).filter(({ name }) => kept.has(name) && !set.includes(name));
 }
 
 function isMatch({ name, is }: Entry, text: string): boolean {

@@ -74,7 +74,7 @@ export async function printLogs(
 ): Promise<number> {
   warnOfPatterns(flags, io);
   // Nodes retain the lines of removed containers. Only an explicit `--since` of the user asks for those.
-  const retained = flags.since === undefined || style.isAttached ? "false" : undefined;
+  const retained = !flags.since || style.isAttached ? "false" : undefined;
   const query = { ...logQuery({ ...flags, timestamps: true }, io.now()), ...(style.during && { retained }) };
   const windowMs = flags.follow ? followWindowMs : isSearch(query) ? searchWindowMs : historyWindowMs;
   const merged = new MergedStream<Line>(
