@@ -81,10 +81,11 @@ export async function stageBadNight(hosts: Hosts) {
   await browse(slowMinutes);
   await inTask("shop_web", "rm /tmp/slow");
   const slowUntil = new Date();
+  // The usage is kept by the minute, and one minute must have only fast requests.
+  await browse(1.25);
   const oomAt = await leak;
 
   for (let version = 2; version <= deploys + 1; version++) await deploy(version);
-  await browse(0.5);
 
   const leader = await leaderOf(hosts, first);
   const other = hosts.all.find((host) => host !== leader) ?? first;
