@@ -132,6 +132,12 @@ export async function storedFacts(
     for (const { Protocol, PublishedPort, TargetPort } of Endpoint.Ports ?? []) {
       const backends = serving.map((task) => `${relayed.includes(task) ? task.own : task.ingress} . ${TargetPort}`);
       facts.push(`ports ${Protocol} . ${PublishedPort}`, ...frontFacts(`${Protocol}/${PublishedPort}`, backends));
+      // The port keeps the addresses of its clients, and shows none of them as a neighbour of a task.
+      const targets = serving.flatMap((task) => (relayed.includes(task) ? [task.ingress, task.own] : task.ingress));
+      facts.push(
+        `kept ${Protocol} . ${PublishedPort}`,
+        ...targets.map((ip) => `strict ${Protocol} . ${TargetPort} . ${ip}`),
+      );
     }
   }
   return [...new Set(facts)].sort();
