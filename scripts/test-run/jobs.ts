@@ -5,6 +5,7 @@ import { runSeconds } from "../test-times/long-budget.ts";
 import { isRealHostTest } from "./areas.ts";
 import type { TestFile } from "./files.ts";
 import { isDocument, type Reach } from "./reach.ts";
+import { soakCases } from "./soak-cases.ts";
 
 export interface Job {
   readonly name: string;
@@ -26,12 +27,17 @@ export interface Job {
   readonly reads: readonly string[] | "everything" | "code";
   /** The jobs that repeat each of its steps that reads a document. It is proved only together with them. */
   readonly completedBy?: readonly string[];
-  /** A release repeats it only if its own test, its example or its guide has changed. The soak run always has it. */
-  readonly isSoak?: boolean;
+  /** It is a soak case. A release repeats it only if its test, example or guide has changed, or one of these areas. */
+  readonly soakAreas?: readonly string[] | undefined;
 }
 
-/** `factor`: an estimate of how many times as long as usual the file takes. */
-type Variant = readonly [file: string, env: Readonly<Record<string, string>>, factor?: number];
+/**
+ * `factor`: an estimate of how many times as long as usual the file takes. `only`: the name of the one test that reads
+ * the variable.
+ */
+type Variant = readonly [file: string, env: Readonly<Record<string, string>>, factor?: number, only?: string];
+
+const allClis = { SKEP_DOCKER_CLIS: "all" };
 
 /** The files in test/e2e that a release run repeats on another kind of host, or with other clients. */
 const hostVariants: readonly Variant[] = [
@@ -39,21 +45,19 @@ const hostVariants: readonly Variant[] = [
   ["services/main-job", { SKEP_ENGINE: "26" }],
   ["nodes/engine", { SKEP_ENGINE: "26" }],
   ["networks/networks", { SKEP_ENGINE: "26" }],
-  ...["clients/docker-cli", "clients/docker-stack", "images/registry", "shared-swarm/suites"].map(
-    (name): Variant => [name, { SKEP_DOCKER_CLIS: "all" }, 2],
-  ),
+  ["clients/docker-cli", allClis, 2],
+  ["clients/docker-stack", allClis, 2],
+  ["images/registry", allClis, 1, "the CLI pins the digest"],
+  ["shared-swarm/suites", allClis, 0.3, "deploys, uses and removes the stack"],
   ["migration/install.long", { SKEP_ENGINE: "installed" }],
-  ...["networks", "names", "ports", "mesh.long", "gateway.long", "fast-path.long", "options.long"].map(
+  // The other files of the data path try both values by themselves.
+  ...["names", "fast-path.long", "options.long"].map(
     (name): Variant => [`networks/${name}`, { SKEP_BR_NETFILTER: "0" }],
   ),
 ];
 
-/** The files of CI that a release run repeats with more faults or releases. */
-const releaseSizes: readonly Variant[] = [
-  ["managers/chaos", { SKEP_CHAOS_MS: "30000" }, 2],
-  ["managers/crash", { SKEP_CRASH_KILLS: "20" }, 2.5],
-  ["upgrade/releases", { SKEP_RELEASES: "all" }, 3],
-];
+/** CI only opens the data of older releases. A release run also operates their swarms. */
+const allReleases: Variant = ["upgrade/releases", { SKEP_RELEASES: "all" }, 3];
 
 /** The properties and simulations that a release run repeats with random seeds, apart from test/seeds. Their time
  * grows with the number of seeds. */
@@ -76,9 +80,6 @@ const soakSizes: readonly Variant[] = [
 /** The tests of a file build on each other. Without --bail, those after a failure would each wait for a timeout. */
 const vitest = ["node_modules/.bin/vitest", "run", "--reporter=verbose", "--bail=1", "--allowOnly=false"];
 const phasesReporter = "--reporter=./scripts/test-times/phases-reporter.ts";
-
-/** It spends its time on faults of PostgreSQL, not of Skep. */
-const soakFile = "test/e2e/manual/postgres.long.test.ts";
 
 /** CI, other versions, the packages, random seeds, every file that CI leaves out, and the host variants. */
 export function releaseJobs(files: readonly TestFile[], reach: Reach): readonly Job[] {
@@ -117,8 +118,8 @@ export function releaseJobs(files: readonly TestFile[], reach: Reach): readonly 
       8,
     ),
     ...variantJobs(seedCounts, files, "test"),
-    ...fileJobs(files.filter(isLong)).map((job) => (job.name === soakFile ? { ...job, isSoak: true } : job)),
-    ...variantJobs([...hostVariants, ...releaseSizes], files),
+    ...fileJobs(files.filter(isLong)).map((job) => ({ ...job, soakAreas: soakCases.get(job.name) })),
+    ...variantJobs([...hostVariants, allReleases], files),
   ];
 }
 
@@ -152,12 +153,14 @@ export function fileJobs(files: readonly TestFile[]): readonly Job[] {
   return files.map((file) => jobOf(file, {}, 1, file.projectName.startsWith("long") ? [phasesReporter] : []));
 }
 
-/** The soak sizes, and every network file without br_netfilter. */
+/** The soak sizes, the soak cases, and every network file without br_netfilter. */
 export function soakJobs(files: readonly TestFile[]): readonly Job[] {
   const networks = files.filter(({ file }) => /^test\/e2e\/.*networks[/.]/.test(file));
   return [
     ...variantJobs(soakSizes, files),
-    ...files.filter(({ isScaled }) => isScaled).map((file) => jobOf(file, { SKEP_SCALE: "soak" })),
+    ...files
+      .filter(({ file, isScaled }) => isScaled || soakCases.has(file))
+      .map((file) => jobOf(file, { SKEP_SCALE: "soak" })),
     ...networks.map((file) => jobOf(file, { SKEP_BR_NETFILTER: "0" })),
   ];
 }
@@ -171,10 +174,10 @@ export function shardOf(jobs: readonly Job[], shard: string): readonly Job[] {
 }
 
 function variantJobs(variants: readonly Variant[], files: readonly TestFile[], root = "test/e2e"): readonly Job[] {
-  return variants.map(([name, env, factor]) => {
+  return variants.map(([name, env, factor, only]) => {
     const found = files.find(({ file }) => file === `${root}/${name}.test.ts`);
     if (found === undefined) throw new Error(`${root}/${name}.test.ts does not exist`);
-    return jobOf(found, env, factor);
+    return jobOf(found, env, factor, only ? [`--testNamePattern=${only}`] : []);
   });
 }
 

@@ -29,12 +29,12 @@ export function statusesOf(jobs: readonly Job[], entries: Entries, hashesOf: (jo
   return jobs.map((job) => {
     const all = [job.name, ...(job.completedBy ?? [])].map((name) => own.get(name) ?? "stale");
     const state = states.findLast((each) => all.includes(each)) ?? "stale";
-    return { job, state, isMissing: all[0] === "stale" || (all[0] === "likely" && !job.isSoak) };
+    return { job, state, isMissing: all[0] === "stale" || (all[0] === "likely" && !job.soakAreas) };
   });
 }
 
 export function isEnough({ job, state }: Status): boolean {
-  return state === "proved" || (state === "likely" && job.isSoak === true);
+  return state === "proved" || (state === "likely" && job.soakAreas !== undefined);
 }
 
 function stateOf(entry: Entry | undefined, now: Hashes): State {

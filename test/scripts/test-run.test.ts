@@ -18,6 +18,7 @@ import {
   statusesOf,
 } from "../../scripts/test-run/record.ts";
 import { type RunOptions, runJobs } from "../../scripts/test-run/runner.ts";
+import { soakCases } from "../../scripts/test-run/soak-cases.ts";
 
 const projectOf = (name: string) => (name.includes(".long.") ? "long" : (name.split("/")[0] ?? ""));
 const files = readdirSync("test", { recursive: true, encoding: "utf8" })
@@ -36,9 +37,26 @@ describe("the list of jobs", () => {
 
   test("each soak size is a variable that its file reads", () => {
     for (const { command, env = {} } of soakJobs(files)) {
-      const sizes = Object.keys(env).filter((key) => key !== "SKEP_BR_NETFILTER");
+      const sizes = Object.keys(env).filter((key) => !["SKEP_BR_NETFILTER", "SKEP_SCALE"].includes(key));
       for (const key of sizes) expect(readFileSync(command.at(-1) ?? "", "utf8")).toContain(`process.env["${key}"]`);
     }
+  });
+
+  test("each soak case is in the soak run, and names areas that exist", () => {
+    expect(soakJobs(files).flatMap(({ reads }) => reads)).toEqual(expect.arrayContaining([...soakCases.keys()]));
+    expect(Object.keys(areas)).toEqual(expect.arrayContaining([...soakCases.values()].flat()));
+  });
+
+  test("a variant that runs one test names a test that exists", () => {
+    const named = jobs.flatMap(({ command, reads }) =>
+      command.filter((word) => word.startsWith("--testNamePattern=")).map((word) => [word.split("=")[1], reads]),
+    );
+    expect(named.length).toBeGreaterThan(0);
+    for (const [name, reads] of named)
+      expect(
+        [...reach(reads)].some((path) => checkout.read(path).includes(name)),
+        name,
+      ).toBe(true);
   });
 
   test("a variant of a deleted file is an error", () => {
@@ -107,7 +125,6 @@ describe("what a file reaches", () => {
 describe("the record, after every job has passed", () => {
   const before = hasherOf(checkout, reach, areas);
   const passed = new Map(jobs.map((job) => [job.name, { ...before(job), hasPassed: true, seconds: 1 }]));
-  const postgres = "test/e2e/manual/postgres.long.test.ts";
 
   const hasherAfter = (path: string) =>
     hasherOf({ ...checkout, hashes: new Map(checkout.hashes).set(path, "changed") }, reach, areas);
@@ -122,15 +139,16 @@ describe("the record, after every job has passed", () => {
   });
 
   test.each([
-    ["src/worker/sites/build.ts", "sites/proxy", "backups/faults", ["ci", "hosts"]],
-    ["src/worker/backups/new.ts", "backups/faults", "sites/proxy", ["ci", "data"]],
+    ["src/worker/sites/build.ts", "sites/proxy", "backups/pause", ["ci", "hosts"]],
+    ["src/worker/backups/new.ts", "backups/pause", "sites/proxy", ["ci", "data"]],
   ])("%s makes %s stale, and leaves %s likely but not proved", (path, close, distant, parts) => {
     const statuses = after(path);
     const states = [close, distant].map((name) => stateOf(statuses, `test/e2e/${name}.long.test.ts`));
     expect(states).toEqual(["stale", "likely"]);
     expect(new Set(missing(statuses, true).map(partOf))).toEqual(new Set(parts));
     expect(statuses.filter(({ state }) => state === "proved")).toEqual([]);
-    expect(namesOf(missing(statuses))).toEqual(namesOf(jobs).filter((name) => name !== postgres));
+    const isUsual = (name: string) => !soakCases.has(name);
+    expect(namesOf(missing(statuses)).filter(isUsual)).toEqual(namesOf(jobs).filter(isUsual));
   });
 
   test("a guide repeats only the tests that read it, and CI is proved again once they pass", () => {
@@ -170,9 +188,21 @@ describe("the record, after every job has passed", () => {
     expect(after(path).filter(({ state }) => state === "proved")).toEqual([]);
   });
 
-  test("PostgreSQL's faults are repeated for their example, but not for the product", () => {
-    expect(namesOf(missing(after("examples/postgres/compose.yaml")))).toContain(postgres);
-    expect(namesOf(jobsToRun(after("src/base/index.ts"), { names: [postgres] }))).toEqual([]);
+  test.each([
+    ["test/e2e/manual/postgres.long.test.ts", "manual/postgres"],
+    ["src/worker/backups/new.ts", "backups/databases backups/faults backups/random-trees"],
+    ["test/e2e/support/pool-crashes.ts", "volumes/pool-faults"],
+    ["packaging/new.service", "install/machine"],
+    ["src/base/index.ts", ""],
+    ["test/e2e/support/hosts.ts", ""],
+  ])("of the soak cases, %s repeats only: %s", (path, names) => {
+    const repeated = namesOf(jobsToRun(after(path), { names: [...soakCases.keys()] }));
+    expect(repeated.map((name) => name.replace(/^test\/e2e\/|\.long.*/g, "")).join(" ")).toBe(names);
+  });
+
+  test("PostgreSQL's faults are repeated for their example", () => {
+    const names = namesOf(missing(after("examples/postgres/compose.yaml")));
+    expect(names).toContain("test/e2e/manual/postgres.long.test.ts");
   });
 
   test("another command or variable makes a job stale", () => {

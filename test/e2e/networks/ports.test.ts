@@ -67,7 +67,9 @@ onRealHosts("published ports", () => {
 
   describe.each([0, 1])("with br_netfilter=%i", (value) => {
     beforeAll(async () => {
-      for (const host of nodes) await sh(host, `sysctl -w net.bridge.bridge-nf-call-iptables=${value}`);
+      for (const host of nodes)
+        for (const family of ["ip", "ip6"])
+          await sh(host, `sysctl -w net.bridge.bridge-nf-call-${family}tables=${value}`);
     });
 
     test("a host port shows the real client, also when that has the task's neighbour's address", async () => {
