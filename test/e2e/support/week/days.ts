@@ -17,11 +17,19 @@ import { usePassword } from "./password.ts";
 import { letPreviewExpire } from "./preview.ts";
 import type { Week } from "./week.ts";
 
-export async function liveWholeWeek(week: Week): Promise<void> {
+/** `afterRollback` adds events. */
+export async function liveWeek(week: Week, afterRollback?: (week: Week) => Promise<void>): Promise<void> {
   await live(week, "the first deploy", setUp);
   await askDoctor(week);
   await runConsole(week);
   await live(week, "a bad release and a rollback", rollBackBadRelease);
+  await afterRollback?.(week);
+  await live(week, "the loss of the database's host", loseDatabaseHost);
+  await usePassword(week);
+  await letPreviewExpire(week);
+}
+
+export async function restartEverything(week: Week): Promise<void> {
   await live(week, "an orderly reboot while an update is paused", rebootDuringPausedUpdate);
   await live(week, "a new release", release);
   await live(week, "a restart of each daemon", async () => {
@@ -29,7 +37,4 @@ export async function liveWholeWeek(week: Week): Promise<void> {
   });
   await live(week, "a restart of the database's engine", restartEngine);
   await live(week, "a power cut of both hosts", () => rebootAll(week, "power cut"));
-  await live(week, "the loss of the database's host", loseDatabaseHost);
-  await usePassword(week);
-  await letPreviewExpire(week);
 }
