@@ -70,8 +70,7 @@ const longAlone = [
 ];
 
 const onHosts = { testTimeout: 180_000, hookTimeout: 180_000, expect: { poll: { timeout: 60_000, interval: 250 } } };
-/** A file on real hosts often waits, so three of them fill two cores. */
-const sideBySide = { ...onHosts, maxWorkers: 3, sequence: { groupOrder: 1 } };
+const sideBySide = { ...onHosts, maxWorkers: 2, sequence: { groupOrder: 1 } };
 const oneByOne = { ...onHosts, maxWorkers: 1, sequence: { groupOrder: 2 } };
 /** Long tests import large images and start databases while another file runs. */
 const longLimits = { testTimeout: 600_000, hookTimeout: 600_000 };
