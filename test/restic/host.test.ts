@@ -187,6 +187,17 @@ describe(...needs(["restic"], "restic", { timeout: 240_000 }), () => {
     else expect(await listing).toEqual(await restic.snapshots(volume, signal));
   });
 
+  test("does not take snapshots that keep expiring during its listing for a missing repository", async () => {
+    const newer = mkdtempSync("/var/tmp/skep-test-");
+    onTestFinished(() => rmSync(newer, { recursive: true }));
+    const script = `#!/bin/sh
+      [ "$1" != version ] || exec echo restic 0.20.0
+      echo 'failed to load snapshot 1a: <snapshot/1a> does not exist' >&2; exit 1`;
+    writeFileSync(join(newer, "restic"), script, { mode: 0o755 });
+    const listing = new HostRestic({ directories: [newer] }).snapshots(volume, signal);
+    await expect(listing).rejects.toMatchObject({ kind: "Aborted", message: expect.stringContaining("were deleted") });
+  });
+
   test("calls a parent damaged that a repair has left without its data, so that the caller saves all files", async () => {
     const own = repository("repaired");
     await restic.create(own, signal);

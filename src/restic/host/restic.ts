@@ -303,7 +303,11 @@ export class HostRestic implements Restic {
   /** From 0.20 on, restic fails if a snapshot expires during the listing. */
   #list(repository: Repository, signal: AbortSignal): Promise<string> {
     const listing = { repository, args: ["snapshots", "--json"], isReadOnly: true, listsSnapshots: true, signal };
-    return againAfter("noSnapshot", () => this.#calls.text(listing));
+    return againAfter("noSnapshot", () => this.#calls.text(listing)).catch((error: unknown) => {
+      // Callers take NotFound for a repository that does not exist, and so for "no backups".
+      if (!hasFailedWith(error, "noSnapshot")) throw error;
+      throw new SwarmError("Aborted", "snapshots were deleted while restic listed them: try again", { cause: error });
+    });
   }
 
   async #forget(repository: Repository, snapshotIds: readonly string[], signal: AbortSignal): Promise<void> {
