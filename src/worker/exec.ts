@@ -160,7 +160,10 @@ export class ExecRun {
     const { log } = this.#modules;
     log.info("exec started in a container of this node", { exec: this.#id, container: command.containerId });
     const { signal } = this.#done;
-    this.#process = await pastOwnPause(command.containerId, () => this.#open(command, signal), this.#modules, signal);
+    const open = () => this.#open(command, signal);
+    // A pause disturbs neither a connection nor a read.
+    const isPassive = command.port || command.attaches || (command.copy && command.copy.operation !== "write");
+    this.#process = await (isPassive ? open() : pastOwnPause(command.containerId, open, this.#modules, signal));
     this.#command = command;
     if (!this.#process) throw new SwarmError("Unimplemented", "the embedded engine cannot run commands");
     // Engines before API 1.42 start every terminal without a size.

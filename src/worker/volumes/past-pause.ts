@@ -1,7 +1,11 @@
-// Lets a command wait for the end of Skep's own pause of its container, in which the engine refuses to start one. A pool
-// pauses its writers every minute, so `exec`, hooks and dumps would otherwise fail at random.
+// Keeps the start of a command apart from Skep's own pauses of its container. The engine refuses a command in a paused
+// container, and runc fails one that is paused while it starts. A pool pauses its writers every minute, so `exec`, hooks
+// and dumps would otherwise fail at random.
+//
+// A command waits for the end of a pause, and a pause (transfer/quiescer.ts) waits until the commands have a process.
 
-import { type Clock, isKind, sleep } from "../../base/index.ts";
+import { type Clock, sleep } from "../../base/index.ts";
+import type { ExecProcess } from "../../engine/index.ts";
 import { pauseMsMax } from "../../model/index.ts";
 import type { QuiescedVolumes } from "./quiesced.ts";
 
@@ -11,23 +15,22 @@ const waitMsMax = 2 * pauseMsMax;
 
 export interface PauseModules {
   readonly clock: Clock;
-  readonly quiesced: Pick<QuiescedVolumes, "lastPause">;
+  readonly quiesced: Pick<QuiescedVolumes, "lastPause" | "startingCommands">;
 }
 
-/** Repeats `start` while it is refused during such a pause. A refused call has started nothing. */
-export async function pastOwnPause<T>(
+export async function pastOwnPause<T extends ExecProcess | undefined>(
   containerId: string,
   start: () => Promise<T>,
   { clock, quiesced }: PauseModules,
   signal: AbortSignal,
 ): Promise<T> {
-  for (const endMs = clock.monotonic() + waitMsMax; ; await sleep(clock, pollMs, signal)) {
-    const before = quiesced.lastPause(containerId);
-    try {
-      return await start();
-    } catch (error) {
-      const hasMetPause = before?.isOver === false || quiesced.lastPause(containerId) !== before;
-      if (!hasMetPause || !isKind(error, "FailedPrecondition") || clock.monotonic() >= endMs) throw error;
-    }
-  }
+  const endMs = clock.monotonic() + waitMsMax;
+  while (quiesced.lastPause(containerId)?.isOver === false && clock.monotonic() < endMs)
+    await sleep(clock, pollMs, signal);
+  const command = { containerId };
+  const starting = start();
+  const forget = () => quiesced.startingCommands.delete(command);
+  quiesced.startingCommands.add(command);
+  void starting.then((started) => started?.pid?.()).then(forget, forget);
+  return starting;
 }

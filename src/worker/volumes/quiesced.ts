@@ -32,6 +32,8 @@ const pausesMax = 4_096;
 
 export class QuiescedVolumes {
   readonly tasks = new Set<QuiescibleTask>();
+  /** The commands that the engine has been asked for, and that have no process yet. */
+  readonly startingCommands = new Set<{ readonly containerId: string }>();
   readonly #gates = new Map<string, Gate>();
   /** For each task, the `mark` after its volume was last opened. */
   readonly #openedAt = new WeakMap<QuiescibleTask, number>();

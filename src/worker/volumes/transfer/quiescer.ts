@@ -35,6 +35,8 @@ const guardMarginMs = 500;
 const startingMsMax = 60_000;
 /** @limit Backups: longest interval of a healthcheck that the restore points of a pool wait for */
 const checkIntervalMsMax = 5 * 60_000;
+/** The time that a pause waits for a command to start in one of its containers. */
+const commandStartMsMax = 3_000;
 /** The time that a pause may need to begin. */
 const checkMarginMs = 2_000;
 /** @limit Volumes: timeout for a task that a backup stopped to be running and healthy again */
@@ -186,11 +188,14 @@ export class Quiescer {
       else guard.fire();
       return notResumed;
     };
+    const isStartingCommand = () => quiesced.startingCommands.values().some((each) => ids.includes(each.containerId));
     let isHeld = false;
     let value: T;
     let working: Promise<T> | undefined;
     try {
       quiesced.notePause(ids, { atMs: Number.POSITIVE_INFINITY, isOver: false });
+      while (isStartingCommand() && clock.monotonic() < startedMs + commandStartMsMax)
+        await sleep(clock, pollMs / 5, bounded.signal);
       await mapAtMost(ids, ids.length, (id) => this.#pause(id, bounded.signal));
       bounded.signal.throwIfAborted();
       working = this.#whileStill(volumes, writers, work, bounded.signal);
