@@ -186,8 +186,9 @@ export interface BackupSnapshot extends SnapshotFacts {
   readonly poolNodeId?: string;
 }
 
-export function bySnapshotOrder(a: SnapshotFacts, b: SnapshotFacts): number {
-  return a.generation - b.generation || a.number - b.number || a.timeMs - b.timeMs;
+/** restic lists snapshots of one instant in any order, so the ID decides, and every listing has the same latest one. */
+export function bySnapshotOrder(a: BackupSnapshot, b: BackupSnapshot): number {
+  return a.generation - b.generation || a.number - b.number || a.timeMs - b.timeMs || a.id.localeCompare(b.id);
 }
 
 /** Whether two clones of a swarm have each made one of the snapshots. A swarm uses each number for only one instant. */
