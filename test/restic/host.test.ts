@@ -63,6 +63,15 @@ async function serve(listener: RequestListener): Promise<string> {
   return `rest:http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
+/** A restic that answers every command with this shell script. */
+function scripted(script: string): HostRestic {
+  const bin = mkdtempSync("/var/tmp/skep-test-");
+  onTestFinished(() => rmSync(bin, { recursive: true }));
+  const program = `#!/bin/sh\n[ "$1" != version ] || exec echo restic 0.20.0\n${script}`;
+  writeFileSync(join(bin, "restic"), program, { mode: 0o755 });
+  return new HostRestic({ directories: [bin] });
+}
+
 describe(...needs(["restic"], "restic", { timeout: 240_000 }), () => {
   beforeAll(async () => {
     directory = mkdtempSync("/dev/shm/skep-test-");
@@ -188,14 +197,29 @@ describe(...needs(["restic"], "restic", { timeout: 240_000 }), () => {
   });
 
   test("does not take snapshots that keep expiring during its listing for a missing repository", async () => {
-    const newer = mkdtempSync("/var/tmp/skep-test-");
-    onTestFinished(() => rmSync(newer, { recursive: true }));
-    const script = `#!/bin/sh
-      [ "$1" != version ] || exec echo restic 0.20.0
-      echo 'failed to load snapshot 1a: <snapshot/1a> does not exist' >&2; exit 1`;
-    writeFileSync(join(newer, "restic"), script, { mode: 0o755 });
-    const listing = new HostRestic({ directories: [newer] }).snapshots(volume, signal);
+    const newer = scripted("echo 'failed to load snapshot 1a: <snapshot/1a> does not exist' >&2; exit 1");
+    const listing = newer.snapshots(volume, signal);
     await expect(listing).rejects.toMatchObject({ kind: "Aborted", message: expect.stringContaining("were deleted") });
+  });
+
+  test("starts a restore again if a prune has repacked its data meanwhile", async () => {
+    const target = join(directory, "repacked/tree");
+    const racing = scripted(`mkdir ${target}.download/tree
+      [ ! -e ${directory}/pruned ] || exec touch ${target}.download/tree/second
+      touch ${directory}/pruned ${target}.download/tree/first
+      echo 'Fatal: ciphertext verification failed' >&2; exit 1`);
+    await racing.restoreDirectory(node, "1a".repeat(4), target, call);
+    expect(readdirSync(target)).toEqual(["second"]);
+  });
+
+  test.runIf(process.geteuid?.() === 0)("lets no restore write through a link of the snapshot", async () => {
+    const [target, outside] = [join(directory, "linked/tree"), join(directory, "outside")];
+    mkdirSync(outside);
+    const following = scripted(`mkdir ${target}.download/tree && cd ${target}.download/tree
+      ln -s ${outside} link
+      touch link/file || :`);
+    await following.restoreDirectory(node, "1a".repeat(4), target, call);
+    expect([readdirSync(target), readdirSync(outside)]).toEqual([["link"], []]);
   });
 
   test("calls a parent damaged that a repair has left without its data, so that the caller saves all files", async () => {

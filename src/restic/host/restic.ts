@@ -48,7 +48,7 @@ import {
 } from "../tags.ts";
 import { type CallOptions, type Command, ResticCalls } from "./calls.ts";
 import { restoreHoles } from "./holes.ts";
-import { withLiveDirectory } from "./live-directory.ts";
+import { withLiveDirectory, withRestoreTarget } from "./mounts.ts";
 import { type Invocation, sourceCommand } from "./process.ts";
 import { featureSetting } from "./program.ts";
 import { type LockOptions, RepositoryLocks } from "./repository-locks.ts";
@@ -332,7 +332,8 @@ export class HostRestic implements Restic {
     const flags = ["--json", "--sparse", ...(verifies ? ["--verify"] : []), `--target=${target}`];
     const args = ["restore", ...flags, id];
     const command = call.only ? withPaths([...args, "--include"], [patternOf(call.only)]) : { args };
-    for await (const message of this.#calls.messages({ ...reading(), ...command })) {
+    const wrapper = withRestoreTarget(target);
+    for await (const message of this.#calls.messages({ ...reading(), ...command, wrapper })) {
       const doneBytes = countOf(message, "bytes_restored") + countOf(message, "bytes_skipped");
       onProgress?.({ doneBytes, totalBytes: countOf(message, "total_bytes") });
     }
