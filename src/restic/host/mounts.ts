@@ -14,8 +14,8 @@ grep -q ' /sys/${treeName} [^ ]*nosymfollow' /proc/self/mountinfo ||
 shift
 exec "$@"`;
 
-/** A host that does not know the option ignores it, and can still restore. */
-const mountTarget = `mount -n --bind -o nosymfollow "$1" "$1"
+/** An older kernel ignores `nosymfollow`, and can still restore. */
+const mountTarget = `mount -n --bind -o nosymfollow,nodev,nosuid,noexec "$1" "$1"
 shift
 exec "$@"`;
 
