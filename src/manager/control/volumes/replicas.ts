@@ -104,7 +104,8 @@ function findingsOf(view: View, spec: ServiceSpec, before: ServiceSpec | undefin
     // Two cases are refused: the data lives on one node, which a new replica may miss, or it is already split up.
     if (known.includes(id) || !(hasOwnHome || nodes.length > 1)) return [];
     if (nodes.length < 2) {
-      const text = `the ${dataName(id)} is on ${nodeNameById(view, row?.home ?? "")}, so a replica of ${service} on another node would start without its files`;
+      const home = nodeNameById(view, row?.home ?? "");
+      const text = `the ${dataName(id)} is on ${home}, so a replica of ${service} on another node would start without its files, and one on ${home} would be a second writer`;
       return { service, text, remedies };
     }
     const names = listSome(nodes.map((each) => nodeNameById(view, each)).sort(), namesMax);
