@@ -94,6 +94,9 @@ const inProcess = {
   expect: { poll: { timeout: 60_000 } },
 };
 
+/** A simulated cluster makes much short-lived garbage. A larger young generation saves a sixth of the CPU time. */
+const simulating = { execArgv: [...inProcess.execArgv, "--min-semi-space-size=128", "--max-semi-space-size=128"] };
+
 const report = `.cache/tests/${Date.now()}`;
 
 export default defineConfig({
@@ -122,12 +125,13 @@ export default defineConfig({
         test: {
           ...inProcess,
           ...bare,
+          ...simulating,
           name: "slow",
           include: slow,
           exclude: ["test/e2e/**", ...simulation, ...integration],
         },
       },
-      { test: { ...inProcess, ...bare, ...idleLimits, name: "simulation", include: simulation } },
+      { test: { ...inProcess, ...bare, ...simulating, ...idleLimits, name: "simulation", include: simulation } },
       { test: { ...inProcess, ...mostlyWaiting, name: "integration", include: integration } },
       {
         test: {
