@@ -97,3 +97,15 @@ describe("an error for an unreadable file names the file", () => {
     expect(answered).toMatchObject({ exit: 1, err, body: undefined });
   });
 });
+
+it.each([
+  ["PASSWORD: hunter2", "variable 'PASSWORD: …' contains whitespaces (line 2)"],
+  ["PASSWORD hunter2==", "variable 'PASSWORD …' contains whitespaces (line 2)"],
+  ["PASSWORD:hunter 2", "variable 'PASSWORD:…' contains whitespaces (line 2)"],
+  ["PASSWORD = hunter2", "variable 'PASSWORD ' contains whitespaces (line 2)"],
+  ["export PASSWORD=hunter2", "variable 'export PASSWORD' contains whitespaces (line 2)"],
+  ["=hunter2", "no variable name on line '=…' (line 2)"],
+])("the error for the line %j of --env-file quotes no value", async (line, fault) => {
+  const answered = await bodyOf([...create, "--env-file", "x.env", "img"], { files: { "x.env": `A=1\n${line}\n` } });
+  expect(answered).toMatchObject({ exit: 1, err: `invalid env file (x.env): ${fault}\n` });
+});

@@ -33,11 +33,17 @@ async function readEnvFile(file: string, io: Io): Promise<string[]> {
     if (line === "" || line.startsWith("#")) continue;
     if (hasInvalidBytes(line)) throw new CliError(`${file}: line ${index + 1} ${invalidBytesText}`);
     const name = line.split("=")[0] ?? "";
-    if (name === "") throw new CliError(`invalid env file (${file}): no variable name on line '${line}'`);
-    if (/\s/.test(name))
-      throw new CliError(`invalid env file (${file}): variable '${name}' contains whitespaces (line ${index + 1})`);
+    const invalid = (fault: string) => new CliError(`invalid env file (${file}): ${fault} (line ${index + 1})`);
+    if (name === "") throw invalid("no variable name on line '=…'");
+    if (/\s/.test(name)) throw invalid(`variable '${withoutValue(name)}' contains whitespaces`);
     const entry = resolveEnvEntry(line, io);
     if (entry !== undefined) entries.push(entry);
   }
   return entries;
+}
+
+/** Cuts off what follows the name in a line such as `PASSWORD: value`. Docker quotes it, but it may be secret. */
+function withoutValue(text: string): string {
+  const name = /^(?:export\s+)?[\w.-]*[:\s]*/.exec(text)?.[0] ?? "";
+  return name === text ? name : `${name}…`;
 }
