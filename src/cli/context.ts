@@ -62,7 +62,9 @@ export async function chooseClient(
     // The variable may name a second engine of this machine, such as a rootless one.
     return isLocal && (await client.negotiate().catch(ignoreCliError))?.isSkep !== true ? plain(defaultHost) : client;
   }
-  const current = await currentContext(io);
+  const { name: current, fault } = await readCurrentContext(io);
+  if (fault !== undefined && !(await io.exists(skepSocket)))
+    io.stderr.write(`WARNING: Error loading config file: ${fault}; its current context is ignored\n`);
   if (current === "default" || !(await io.exists(skepSocket))) {
     const client = await lazily(current);
     const saved = savedHost === "never" || flags.host !== undefined ? "" : await readSavedHost(io);
@@ -131,13 +133,18 @@ export function dockerConfigDirectory(env: Io["env"]): string {
   return env["DOCKER_CONFIG"] || `${env["HOME"] ?? ""}/.docker`;
 }
 
-/** The context that Docker's config names. Docker also ignores a file that it cannot read. */
-export async function currentContext(io: Io): Promise<string> {
-  const config = tryParseJson(
-    await readTextFile(`${dockerConfigDirectory(io.env)}/config.json`, io, decodeLeniently).catch(() => ""),
-  );
-  const name = isRecord(config) ? config["currentContext"] : undefined;
-  return typeof name === "string" && name !== "" ? name : "default";
+/** The context that Docker's config names. As in Docker, a file that cannot be read names none. `fault` says why. */
+export async function readCurrentContext(io: Io): Promise<{ readonly name: string; readonly fault?: string }> {
+  const file = `${dockerConfigDirectory(io.env)}/config.json`;
+  try {
+    const config = tryParseJson((await readTextFile(file, io, decodeLeniently)).trim() || "{}");
+    if (config === undefined) return { name: "default", fault: `${file} is not valid JSON` };
+    const name = field(config, "currentContext");
+    return { name: typeof name === "string" && name !== "" ? name : "default" };
+  } catch (error) {
+    const isAbsent = error instanceof Error && "code" in error && error.code === "ENOENT";
+    return { name: "default", ...(!isAbsent && { fault: fileErrorText(file, error) }) };
+  }
 }
 
 export async function readContext(name: string, io: Io): Promise<Endpoint> {

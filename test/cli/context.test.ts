@@ -58,6 +58,24 @@ describe("Docker's contexts", () => {
     expect(io.err()).toBe("Using this host's daemon. For Docker's current context, add --context a.\n");
   });
 
+  it.each([
+    ['{"currentContext": "a",}', "/d/config.json is not valid JSON"],
+    ["{\0}\0", "/d/config.json: line 1 has a NUL character: if the file is text, save it as UTF-8"],
+  ])("warns that it cannot read the current context from %j", async (text, why) => {
+    const io = ioWith({}, { "/d/config.json": text });
+    await chooseClient({}, io);
+    expect(io.err()).toBe(`WARNING: Error loading config file: ${why}; its current context is ignored\n`);
+  });
+
+  it.each([{}, { "/d/config.json": "\n" }, { "/d/config.json": "{", ...daemonHere }])(
+    "does not warn if config.json cannot change the choice: %j",
+    async (files) => {
+      const io = ioWith({}, files);
+      await chooseClient({}, io);
+      expect(io.err()).toBe("");
+    },
+  );
+
   it("needs the current context only when the daemon is called", async () => {
     const client = await chooseClient({}, ioWith({}, current("gone")));
     await expect(client.get("/nodes")).rejects.toThrow(/^context "gone": context not found/);

@@ -1,6 +1,6 @@
 // Chooses the engine that builds. A build must not load a manager unless the user has asked for that.
 
-import { currentContext, readContext } from "../context.ts";
+import { readContext, readCurrentContext } from "../context.ts";
 import { ignoreCliError } from "../errors.ts";
 import type { Io } from "../io.ts";
 
@@ -21,7 +21,7 @@ export async function engineVariables({ buildHost, swarmHost }: EngineWish, io: 
   const host = env["DOCKER_HOST"];
   if (host && !isSwarm(host)) return { ...env, DOCKER_CONTEXT: undefined };
   const withoutHost = { ...env, DOCKER_HOST: undefined, DOCKER_TLS: undefined, DOCKER_TLS_VERIFY: undefined };
-  for (const name of [env["DOCKER_CONTEXT"], await currentContext(io)]) {
+  for (const name of [env["DOCKER_CONTEXT"], (await readCurrentContext(io)).name]) {
     if (!name) continue;
     const endpoint = await readContext(name, io).catch(ignoreCliError);
     if (!endpoint || ![endpoint.host, ...(endpoint.others ?? [])].some(isSwarm))
