@@ -84,6 +84,16 @@ describe("HTTP over a unix socket", () => {
       httpTransport()({ kind: "tcp", host: "localhost", port: 1, tls }, { method: "GET", path: "/", headers: {} }),
     ).rejects.toThrow(/could not read the TLS ca file: .*\(--tlscacert selects another file\)/);
   });
+
+  it.each([
+    ["cert", "certificate"],
+    ["key", "private key"],
+  ])("refuses an empty %s file", async (name, kind) => {
+    const tls = { verify: false, [name]: "/dev/null" };
+    await expect(
+      httpTransport()({ kind: "tcp", host: "localhost", port: 1, tls }, { method: "GET", path: "/", headers: {} }),
+    ).rejects.toThrow(`could not read the TLS ${name} file: /dev/null: it has no PEM ${kind}`);
+  });
 });
 
 describe("over ssh", () => {

@@ -10,7 +10,7 @@ import {
 import { request as tlsRequest } from "node:https";
 import type { PeerCertificate } from "node:tls";
 import { consumed } from "../../base/host/index.ts";
-import { decodeLeniently, decodePemWith, drained, writeAndFree } from "../../base/index.ts";
+import { decodePemWith, drained, writeAndFree } from "../../base/index.ts";
 import { CliError } from "../errors.ts";
 import type { Address, HttpRequest, HttpResponse, HttpTransport, TlsFiles } from "../io.ts";
 import { requestsAtOnce } from "../parallel.ts";
@@ -68,8 +68,7 @@ async function tlsOptions({ verify, ca, cert, key, texts }: TlsFiles): Promise<R
 }
 
 function readPem(name: string, path: string): Promise<string> {
-  const decode = (bytes: Uint8Array): string =>
-    name === "ca" ? decodePemWith("certificate", bytes) : decodeLeniently(bytes);
+  const decode = (bytes: Uint8Array): string => decodePemWith(name === "key" ? "private key" : "certificate", bytes);
   return readTextFile(path, { openFile }, decode).catch((error: unknown) => {
     const other = `--tls${name === "ca" ? "cacert" : name} selects another file`;
     throw new CliError(`could not read the TLS ${name} file: ${fileErrorText(path, error)} (${other})`);
