@@ -115,6 +115,8 @@ describe("an error names the file, the line, the key and what is right", () => {
     [{ "compose.yaml": web(""), ".env": "A=1\nB='secret" }, ".env:2: B: the closing quote ' is missing"],
     [{ "compose.yaml": Buffer.from(web("user: é"), "latin1") }, "compose.yaml: line 4 is not valid UTF-8"],
     ["```yaml\nservices: {}\n```", "compose.yaml:1: invalid YAML: ``` is a Markdown code fence"],
+    ['// shop\n{\n  "services": {}\n}', "compose.yaml:1: invalid YAML: // does not start a comment"],
+    ["services:\n  // shop\n  web: {image: a}", "compose.yaml:2: invalid YAML: // does not start a comment"],
     ["name:\u00a0a\nservices: {}", "compose.yaml:1: invalid YAML: the line has a non-breaking space"],
     ["# nothing", "compose.yaml:1: the file is empty"],
     [`x-0: &a0 ${"a".repeat(100_000)}\n${laughs}`, "the stack expands to more than"],

@@ -80,6 +80,7 @@ function explain({ code, message }: YAMLError): string {
 
 function pasteErrorHint(line: string): string | undefined {
   if (line.startsWith("```")) return "``` is a Markdown code fence. Delete the line.";
+  if (/^\s*\/\//.test(line)) return "// does not start a comment. Use #, or delete the line.";
   return /^ *\u00a0|[:-]\u00a0/.test(line)
     ? "the line has a non-breaking space. Retype it with plain spaces."
     : undefined;
