@@ -213,7 +213,8 @@ describe(...needs(["restic"], "restic", { timeout: 240_000 }), () => {
   });
 
   test.runIf(process.geteuid?.() === 0)("lets no restore write through a link of the snapshot", async () => {
-    const [target, outside] = [join(directory, "linked/tree"), join(directory, "outside")];
+    const target = join(directory, "linked/tree");
+    const outside = join(directory, "outside");
     mkdirSync(outside);
     const following = scripted(`mkdir ${target}.download/tree && cd ${target}.download/tree
       ln -s ${outside} link
