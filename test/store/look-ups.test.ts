@@ -8,6 +8,7 @@ import { pathsOverlap } from "../../src/model/index.ts";
 import {
   derived,
   directoriesInTree,
+  filteredView,
   pinned,
   possibleUsersOf,
   type Transaction,
@@ -95,4 +96,20 @@ test("a pinned view keeps its state through changes and a snapshot, and follows 
     expect(stateOf(view)).toEqual(stateOf(store));
   });
   await fc.assert(property);
+});
+
+test("a filtered view counts a table only once after each change of it or of its basis", async () => {
+  const { store, writer } = memoryStore();
+  let reads = 0;
+  const withService = (whole: View) => ({
+    volume: (row: Volume) => ++reads > 0 && whole.table("service").get(row.id) && row,
+  });
+  const view = filteredView(store, withService, ["service"]);
+  const sizes = () => [view.table("volume").size, view.table("volume").size];
+  await writer.update((tx) => apply(tx, { id: "/a", home: "n1" }));
+  expect([sizes(), reads]).toEqual([[0, 0], 1]);
+  await writer.update((tx) => putService(tx, aService({ id: "/a" })));
+  expect([sizes(), reads]).toEqual([[1, 1], 2]);
+  await writer.update((tx) => apply(tx, { id: "/a", home: "" }));
+  expect(sizes()).toEqual([0, 0]);
 });
