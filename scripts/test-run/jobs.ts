@@ -72,8 +72,8 @@ const seedCounts: readonly Variant[] = [
 /** The files in test/e2e whose size has its own variable. */
 const soakSizes: readonly Variant[] = [
   ["clients/compose.long", { SKEP_COMPOSE_SEEDS: "1..200" }],
-  ["managers/chaos", { SKEP_CHAOS_MS: "300000" }],
-  ["managers/crash", { SKEP_CRASH_KILLS: "100" }],
+  ["managers/chaos.long", { SKEP_CHAOS_MS: "300000" }],
+  ["managers/crash.long", { SKEP_CRASH_KILLS: "100" }],
   ["networks/load", { SKEP_LOAD: "full" }],
 ];
 
