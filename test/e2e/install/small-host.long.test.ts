@@ -146,8 +146,8 @@ onRealHosts(...needed, () => {
       await skep("service scale -d loud=0");
       const directory = `${host.daemon.dataDirectory}/retained-logs`;
       const names = () => readdirSync(directory).join(" ");
-      await expect.poll(names, patient).toContain("uncopied");
-      while (names().includes("uncopied")) {
+      await expect.poll(names, patient).toContain("queued");
+      while (names().includes("queued")) {
         most = Math.max(most, anonMebibytes());
         expect(await pebble.fetch(name, host)).toBe("shop\n");
       }
