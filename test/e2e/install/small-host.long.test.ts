@@ -155,9 +155,12 @@ onRealHosts(...needed, () => {
       console.log(`${Math.round(bytes / mebibyte)} MiB are retained; the daemon grew from ${before} to ${most} MiB`);
       expect(bytes).toBeGreaterThan(15 * mebibyte);
       await expect.poll(() => host.containers(["com.docker.swarm.service.name=loud"]), patient).toEqual([]);
-      expect((await skep("service logs --raw --since 1h --grep last --grep words -n 1 loud")).stdout).toBe(
-        "last words\n",
-      );
+      // The task has printed more than its log holds, so the search cannot have been complete.
+      const search = await skep("service logs --raw --since 1h --grep last --grep words -n 1 loud", true);
+      expect(search).toMatchObject({ code: 1, stdout: "last words\n" });
+      expect(search.stderr.match(/missing, because .*/g)).toEqual([
+        "missing, because their container's log is full, and the engine has probably rotated them away",
+      ]);
     });
 
     // Each group has a number of connections, and for HTTP/2 the streams on each.
