@@ -9,6 +9,7 @@ import { defaultIngress } from "../../../src/manager/control/index.ts";
 import { firstInternalPort, internalPortCount, waitReasonOf } from "../../../src/model/index.ts";
 import { networkLackingNodeAddress, type Transaction } from "../../../src/store/index.ts";
 import { aNode, aService, aTask, type MemoryStore, memoryStore, putService } from "../../support/memory.ts";
+import { countReads } from "../../support/reads.ts";
 
 let m: MemoryStore;
 let stop: AbortController;
@@ -301,26 +302,18 @@ test("a new leader releases the addresses of ended objects, and allocates no add
   expect(addresses()).toEqual(["10.0.1.4 t3", "10.0.1.6 t4"]);
 });
 
-test("ten thousand tasks in a /16 get their addresses without slowing down", async () => {
-  const timed = async (networks: readonly string[]): Promise<number> => {
-    await write((tx) => putPlain(tx, "s", networks));
-    const before = process.cpuUsage();
-    for (let from = 1; from <= 10_000; from += 500) await m.writer.update((tx) => putTasks(tx, from, from + 499));
-    await m.clock.settle();
-    return process.cpuUsage(before).user / 1_000;
-  };
-  const plainMs = await timed([]);
+test("the last of ten thousand tasks in a /16 get their addresses with no more work than the first", async () => {
+  await write((tx) => {
+    putNetwork(tx, "web", "10.5.0.0/16");
+    putPlain(tx, "s", ["web"]);
+  });
+  const reads: number[] = [];
+  for (let from = 1; from <= 10_000; from += 500)
+    reads.push(await countReads(m.store, () => write((tx) => putTasks(tx, from, from + 499))));
   expect(pending()).toBe(10_000);
-  await write((tx) => putNetwork(tx, "web", "10.5.0.0/16"));
-  for (let from = 1; from <= 10_000; from += 500) {
-    await m.writer.update((tx) => {
-      for (let slot = from; slot < from + 500; slot += 1) tx.delete("task", `t${slot}`);
-    });
-  }
-  const overlayMs = await timed(["web"]);
-  expect(new Set([...m.store.table("address").all()].map(({ id }: Address) => id)).size).toBe(10_000);
-  expect(overlayMs).toBeLessThan(10 * plainMs + 1_000);
-}, 60_000);
+  expect(m.store.table("address").size).toBe(10_000);
+  expect(Math.max(...reads)).toBeLessThan(1.1 * Math.min(...reads));
+});
 
 test("a site that finds every internal port resting gets one when that rest ends", async () => {
   const ports = Array.from({ length: internalPortCount }, (_, at) => ({
