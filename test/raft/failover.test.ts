@@ -16,36 +16,45 @@ interface Machine {
   readonly noticedMsMax: number;
 }
 
-/** The time from the leader's death until its successor has acknowledged a write. */
-async function failoverMs(seed: number, { syncMsMax, linkMsMax, noticedMsMax }: Machine): Promise<number> {
+/** The candidate's vote, the other's vote, the new leader's first entry, and the write. */
+const syncsMax = 4;
+/** There and back, for the pre-vote, the vote, the first entry and the write. */
+const hopsMax = 8;
+const linkMsMin = 0.1;
+
+/** The time from the leader's death until its successor has acknowledged a write, and what disks and links explain. */
+async function failover(seed: number, { syncMsMax, linkMsMax, noticedMsMax }: Machine) {
   const random = new SeededRandom(freshSeed(seed));
-  const swarm = aSwarm({ delayMs: () => 0.1 + random.next() * linkMsMax });
+  const swarm = aSwarm({ delayMs: () => linkMsMin + random.next() * linkMsMax });
   await swarm.start(3);
   await swarm.clock.advance(random.int(300));
-  for (const id of [2, 3]) swarm.diskOf(id).delayMs.sync = random.next() * syncMsMax;
+  const survivors = [2, 3].map((id) => ({
+    id,
+    syncMs: random.next() * syncMsMax,
+    noticedMs: random.next() * noticedMsMax,
+  }));
   const diedAt = swarm.clock.monotonic();
   swarm.down.add(1);
-  for (const id of [2, 3]) {
-    swarm.clock.after(random.next() * noticedMsMax, () => swarm.get(id).connectionBroken(1));
+  for (const { id, syncMs, noticedMs } of survivors) {
+    swarm.diskOf(id).delayMs.sync = syncMs;
+    swarm.clock.after(noticedMs, () => swarm.get(id).connectionBroken(1));
   }
   const leading = (): number | undefined => [2, 3].find((id) => swarm.get(id).leadingTerm() !== undefined);
   await swarm.clock.runUntil(() => leading() !== undefined, 5000, "a successor");
   await swarm.write(leading() ?? 0, ["after"]);
-  return swarm.clock.monotonic() - diedAt;
-}
-
-async function failovers(machine: Machine): Promise<{ readonly median: number; readonly worst: number }> {
-  const all: number[] = [];
-  for (let seed = 1; seed <= failoversEach; seed++) all.push(await failoverMs(seed, machine));
-  const sorted = all.sort((a, b) => a - b);
-  return { median: sorted[failoversEach / 2] ?? 0, worst: sorted.at(-1) ?? 0 };
+  const slowest = (key: "syncMs" | "noticedMs") => Math.max(...survivors.map((each) => each[key]));
+  return {
+    tookMs: swarm.clock.monotonic() - diedAt,
+    explainedMs: slowest("noticedMs") + syncsMax * slowest("syncMs") + hopsMax * (linkMsMin + linkMsMax),
+  };
 }
 
 test.each([
-  ["quick disks and links", { syncMsMax: 0.5, linkMsMax: 0.3, noticedMsMax: 3 }, 10],
-  ["syncs of up to 10 ms", { syncMsMax: 10, linkMsMax: 1, noticedMsMax: 10 }, 70],
-] as const)("%s: none of eight failovers waits for a tick", async (_case, machine, worstMs) => {
-  const { median, worst } = await failovers(machine);
-  expect(worst).toBeLessThan(worstMs);
-  expect(median).toBeLessThan(worstMs / 2);
+  ["quick disks and links", { syncMsMax: 0.5, linkMsMax: 0.3, noticedMsMax: 3 }],
+  ["syncs of up to 10 ms", { syncMsMax: 10, linkMsMax: 1, noticedMsMax: 10 }],
+] as const)("%s: none of eight failovers waits for anything else", async (_case, machine) => {
+  for (let seed = 1; seed <= failoversEach; seed++) {
+    const { tookMs, explainedMs } = await failover(seed, machine);
+    expect(tookMs, `seed ${seed}`).toBeLessThan(explainedMs);
+  }
 });
