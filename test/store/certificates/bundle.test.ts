@@ -90,6 +90,21 @@ describe(...needs(["openssl"], "own certificates"), () => {
       expect(() => read(file)).toThrow(fault);
     });
 
+    test("is read or refused with a sentence, whichever byte of the leaf is wrong", () => {
+      const leaf = authority.issue(["shop.example.com"], namingIssuer);
+      const { raw } = new X509Certificate(leaf.certificate);
+      const errors = [...raw].flatMap((byte, at) => {
+        const body = Buffer.from(raw.with(at, byte ^ 0x10)).toString("base64");
+        try {
+          read(`-----BEGIN CERTIFICATE-----\n${body}\n-----END CERTIFICATE-----\n${intermediate}${leaf.key}`);
+          return [];
+        } catch (error) {
+          return error instanceof TextError ? [] : `${at}: ${error}`;
+        }
+      });
+      expect(errors).toEqual([]);
+    });
+
     test("is either refused or usable for TLS after any damage", async () => {
       const damage = fc.tuple(fc.nat(whole.length), fc.nat(3), fc.string({ maxLength: 3 }));
       const property = fc.property(damage, ([at, cut, put]) => {
