@@ -25,8 +25,11 @@ export function scriptsOf(build: Build, hasSignIn: boolean, hopSocket: string) {
   };
   // JSON's numbers and its strings of printable characters are also Lua's.
   const fields = Object.entries(settings).map(([name, value]) => `  ${name} = ${JSON.stringify(value)},`);
+  const loads = Object.keys(loaded).map((name) => `lua-load-per-thread ${name}`);
+  // Newer releases warn without this choice. It gives the scripts the same values as on the older ones.
+  const conversion = build.version >= 302 && loads.length > 0 ? ["tune.lua.bool-sample-conversion pre-3.1-bug"] : [];
   return {
-    loadLines: Object.keys(loaded).map((name) => `lua-load-per-thread ${name}`),
+    loadLines: [...conversion, ...loads],
     files: {
       ...loaded,
       ...(hasSignIn && { "readings.lua": [readings] }),
