@@ -9,7 +9,13 @@ import { containersOf } from "../../simulator/cluster/containers.ts";
 import { SimCluster, type SimServiceOptions } from "../../simulator/cluster/index.ts";
 import { Model } from "../../simulator/cluster/model.ts";
 import { toDesiredService } from "../../simulator/cluster/service-options.ts";
-import { convergenceProblem, pausedBy, resolveCandidate, unreportedStops } from "../../simulator/cluster/settled.ts";
+import {
+  convergenceProblem,
+  pausedBy,
+  resolveCandidate,
+  unreportedStops,
+  watchPulls,
+} from "../../simulator/cluster/settled.ts";
 import { serviceSpec } from "../../simulator/cluster/spec.ts";
 import { aHost, edges, type Fixture, state, stopped } from "./rows.ts";
 
@@ -302,7 +308,26 @@ async function latePause(w: Fixture, failed: string, known: keyof typeof TaskSta
   return pausedBy(stops, clusterOf(w).cluster).includes("web") ? undefined : "web stays paused";
 }
 
+/** The faults end while web1 has this state. Then it is rejected with `err`, and pauses the update. */
+async function lateRejection(w: Fixture, known: keyof typeof TaskState, err = "pulling a made no progress for 120 s") {
+  const message = "update paused due to failure or early termination of task web1";
+  await w.service("web");
+  await w.task("web1", state(known));
+  const stalledIds = watchPulls(w.store);
+  await w.task("web1", { status: { state: TaskState.REJECTED, err } });
+  await w.service("web", {}, { updateStatus: { state: UpdateState.PAUSED, message } });
+  return pausedBy(stalledIds(w.store), clusterOf(w).cluster).includes("web") ? undefined : "web stays paused";
+}
+
 edges("the user resumes an update once more", {
+  "for a pull that hung during the faults, but not for one that began after them": [
+    /web stays paused/,
+    (w, bug) => lateRejection(w, bug ? "PENDING" : "PREPARING"),
+  ],
+  "for a pull that timed out, but not for another rejection": [
+    /web stays paused/,
+    (w, bug) => lateRejection(w, "PREPARING", bug ? "invalid mount" : undefined),
+  ],
   "for a task that a fault ended, but not for a task that fails after the faults": [
     /web stays paused/,
     (w, bug) => latePause(w, bug ? "web2" : "web1"),

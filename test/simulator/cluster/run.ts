@@ -29,6 +29,7 @@ import {
   statusSummary,
   unreportedStops,
   unsettledNetworks,
+  watchPulls,
 } from "./settled.ts";
 import { workNamed } from "./workload.ts";
 
@@ -131,6 +132,8 @@ class Run {
   #endedMs = 0;
   /** The tasks that had stopped when the faults ended, without the managers knowing. */
   #unreportedIds: readonly string[] = [];
+  /** A pull that began to hang during the faults fails only minutes after their end. */
+  #stalledIds = watchPulls(undefined);
   #mismatchSinceMs: number | undefined;
   #lastObservation: Observation = { changeCount: Number.NaN, atMs: 0, problem: undefined, mismatch: undefined };
   #faultEnds: { readonly atMs: number; readonly what: string; readonly end: EndFault }[] = [];
@@ -175,6 +178,7 @@ class Run {
     cluster.trace.say("simulation", "all faults are over");
     this.#endedMs = cluster.clock.monotonic();
     this.#unreportedIds = unreportedStops(cluster.containers(), cluster.managers.store);
+    this.#stalledIds = watchPulls(cluster.managers.store);
     const withStatus = (error: unknown): never => {
       throw new Error(`${messageOf(error)}: ${statusSummary(cluster).join("; ")}`, { cause: error });
     };
@@ -207,6 +211,8 @@ class Run {
         if (!hasForced && !hasResumed) throw error;
         return untilFinal();
       })
+      // A paused update may have had nothing left to replace.
+      .then(async () => (await this.#resumeLatePauses()) && untilFinal())
       .catch((error: unknown) => {
         const problem = convergenceProblem(cluster, this.#model) ?? unsettledNetworks(cluster, this.#model);
         throw new Error(`${messageOf(error)}: ${problem}`, { cause: error });
@@ -360,7 +366,7 @@ class Run {
   /** Resumes the updates that a fault paused only after the user's last request. False: there is none. */
   async #resumeLatePauses(): Promise<boolean> {
     const { cluster } = this;
-    const paused = pausedBy(this.#unreportedIds, cluster);
+    const paused = pausedBy([...this.#unreportedIds, ...this.#stalledIds(cluster.store)], cluster);
     for (const name of paused) await cluster.do(cluster.user.steer("resume", name));
     if (paused.length > 0) await cluster.advance(leaderReactionMs);
     return paused.length > 0;

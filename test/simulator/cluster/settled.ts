@@ -81,6 +81,13 @@ export function unreportedStops(containers: readonly SimContainer[], view: View 
   return ids.filter((id) => (view?.table("task").get(id)?.status?.state ?? TaskState.NEW) <= TaskState.RUNNING);
 }
 
+/** Notes the tasks that are being prepared. The result gives the ids of those whose pull has since timed out. */
+export function watchPulls(view: View | undefined): (later: View) => readonly string[] {
+  const tasks = [...(view?.table("task").all() ?? [])];
+  const ids = tasks.filter(({ status }) => status?.state === TaskState.PREPARING).map(({ id }) => id);
+  return (later) => ids.filter((id) => later.table("task").get(id)?.status?.err.includes("made no progress"));
+}
+
 /** The names of the services whose update is paused because one of these tasks failed. */
 export function pausedBy(taskIds: readonly string[], { store }: SimCluster): readonly string[] {
   const isHit = ({ updateStatus: status }: Service): boolean =>
