@@ -13,11 +13,11 @@ interface Budget {
 
 const npmTest = { fast: 2, "main-job": 2 };
 
-/** Lower this as the files get faster. At 2,600 s, CI takes about 45 minutes. */
+/** Lower this as the files get faster. At 2,700 s, CI takes about 40 minutes after it has installed its programs. */
 export const ciBudget: Budget = {
   command: ".ci/run",
   lanes: { ...npmTest, slow: 2, simulation: 2, integration: 4, e2e: 2, "e2e-alone": 1 },
-  secondsMax: 2_950,
+  secondsMax: 2_750,
 };
 
 export const budgets: readonly Budget[] = [
