@@ -91,7 +91,7 @@ function parseCertificate({ body }: PemBlock, index: number): X509Certificate {
   try {
     const certificate = new X509Certificate(Buffer.from(body, "base64"));
     // Node decodes a field only when it is first read, and throws then if it is corrupt.
-    void [certificate.subject, certificate.issuer, certificate.subjectAltName, certificate.infoAccess];
+    for (const field of ["subject", "issuer", "subjectAltName", "infoAccess"]) Reflect.get(certificate, field);
     const times = [certificate.validFrom, certificate.validTo].map(Date.parse);
     if (certificate.publicKey.type === "public" && times.every(Number.isFinite)) return certificate;
   } catch {

@@ -1,7 +1,7 @@
 // Which owner gets which address, when it ends, and when it is given again.
 
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { type Address, Network, TaskState, TaskStatus } from "../../../src/gen/skep/v1/objects.ts";
+import { Network, TaskState, TaskStatus } from "../../../src/gen/skep/v1/objects.ts";
 import { type DeepPartial, EndpointMode, type ServiceSpec } from "../../../src/gen/skep/v1/specs.ts";
 import { Allocator } from "../../../src/manager/allocator/index.ts";
 import { internalPortQuarantineMs } from "../../../src/manager/allocator/internal-ports.ts";

@@ -99,7 +99,7 @@ describe(...needs(["openssl"], "own certificates"), () => {
           read(`-----BEGIN CERTIFICATE-----\n${body}\n-----END CERTIFICATE-----\n${intermediate}${leaf.key}`);
           return [];
         } catch (error) {
-          return error instanceof TextError ? [] : `${at}: ${error}`;
+          return error instanceof TextError ? [] : `${at}: ${String(error)}`;
         }
       });
       expect(errors).toEqual([]);
