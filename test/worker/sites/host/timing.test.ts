@@ -37,10 +37,10 @@ describe(...needs(["haproxy"], "the real proxy"), () => {
     ];
     await serve([site("a.test", routes)], { rules: [rulesOf("web", { isSticky: true })] });
     const [directory] = (await processesOf(root)).values();
-    const { isOk, output } = await check(await installedBuild(), directory, never);
-    // The proxy has one thread more than those that serve. 3.4 remarks on that if they take all of a host's cores.
-    const warnings = output.match(/.*WARNING.*/g)?.filter((line) => !/binds \d+ threads to a total of/.test(line));
-    expect([isOk, warnings ?? []]).toEqual([true, []]);
+    expect(await check(await installedBuild(), directory, never)).toEqual({
+      isOk: true,
+      output: expect.not.stringContaining("WARNING"),
+    });
   });
 });
 
