@@ -62,6 +62,17 @@ test("the list of snapshots leaves out foreign and malformed entries", () => {
   }
 });
 
+test("snapshots of one instant have the same order in every listing", () => {
+  const twins = [..."ab"].map((digit) => ({
+    id: digit.repeat(64),
+    time: "2026-01-01T00:00:00Z",
+    tags: ["skep=dump", "generation=3"],
+  }));
+  const [first, second] = [twins, twins.toReversed()].map((list) => parseSnapshots(JSON.stringify(list)));
+  expect(first).toHaveLength(2);
+  expect(second).toEqual(first);
+});
+
 /** The first outcome within these seconds. */
 function watch(watchdog: Watchdog, seconds: number, bytesPerSecond: number): AbortReason | undefined {
   for (let second = 1; second <= seconds; second++) {
