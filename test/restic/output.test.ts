@@ -63,7 +63,7 @@ test("the list of snapshots leaves out foreign and malformed entries", () => {
 });
 
 test("snapshots of one instant have the same order in every listing", () => {
-  const twins = [..."ab"].map((digit) => ({
+  const twins = ["a", "b"].map((digit) => ({
     id: digit.repeat(64),
     time: "2026-01-01T00:00:00Z",
     tags: ["skep=dump", "generation=3"],
