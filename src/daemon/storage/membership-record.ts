@@ -1,4 +1,5 @@
-// The record of the present membership. Changes follow one another, and each is on disk before the next.
+// The record of the present membership. Writes follow one another, and each stores the record as it is by then. So the
+// changes of one turn reach the disk together, such as a manager's new address and the end of the detour to it.
 
 import { joinAddress } from "../../base/index.ts";
 import { splitAddress } from "../connection/address.ts";
@@ -26,16 +27,15 @@ export class MembershipRecord {
 
   /** Changes the record at once; resolves when it is on disk. After `close` nothing is written any more. */
   change(changed: (membership: SwarmMembership) => SwarmMembership): Promise<void> {
-    const next = changed(this.#current);
-    this.#current = next;
-    const write = this.#writeAfter(this.#written, next);
+    this.#current = changed(this.#current);
+    const write = this.#writeAfter(this.#written);
     this.#written = write.catch(() => undefined);
     return write;
   }
 
-  async #writeAfter(earlier: Promise<void>, membership: SwarmMembership): Promise<void> {
+  async #writeAfter(earlier: Promise<void>): Promise<void> {
     await earlier;
-    if (!this.#isClosed) await this.#state.setMembership(membership);
+    if (!this.#isClosed) await this.#state.setMembership(this.#current);
   }
 
   /** Resolves when no write is under way any more. */

@@ -67,6 +67,27 @@ test("a worker takes only its own swarm's token and manager, keeps running, and 
   await untilConnected(await restarted(worker));
 });
 
+test("a worker that is killed after any of its writes still knows the new address", async () => {
+  const written: SwarmMembership[] = [];
+  const worker = await nodes.start(undefined, (state) => ({
+    ...state,
+    setMembership: (next) => state.setMembership(next).then(() => void written.push(next)),
+  }));
+  await worker.join(manager, "worker");
+  await manager.stop();
+  const back = await moved(manager);
+  await Promise.all([untilConnected(back), untilConnected(worker, false)]);
+  written.length = 0;
+  await worker.join(back, "worker", addressOf(back));
+  await expect.poll(() => written.at(-1)?.managers).toEqual(addressOf(back).remoteAddrs);
+  await worker.stop();
+  for (const onDisk of written) {
+    const again = await restarted(worker, () => onDisk);
+    await untilConnected(again);
+    await again.stop();
+  }
+});
+
 test("a worker finds a manager that joined while it was away", async () => {
   const worker = await joined("worker");
   await worker.stop();

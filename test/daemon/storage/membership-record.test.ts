@@ -32,6 +32,7 @@ const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve)
 test("changes apply at once, and are written in order", async () => {
   const { record, writes } = aRecord();
   void record.change((known) => ({ ...known, managers: ["b"] }));
+  await turn();
   const second = record.change((known) => ({ ...known, raftId: 7 }));
   expect(record.current).toEqual({ ...membership, managers: ["b"], raftId: 7 });
   await turn();
@@ -41,6 +42,15 @@ test("changes apply at once, and are written in order", async () => {
   writes[1]?.done();
   await second;
   expect(writes[1]?.membership).toEqual(record.current);
+});
+
+test("the changes of one turn reach the disk together, so no stop separates them", async () => {
+  const { record, writes } = aRecord();
+  const managerAddresses = [{ nodeId: "m", addr: "b", otherAddrs: [], worked: [], isDetoured: false }];
+  void record.change((known) => ({ ...known, managerAddresses }));
+  void record.change((known) => ({ ...known, managers: ["b"] }));
+  await turn();
+  expect(writes[0]?.membership).toEqual({ ...membership, managerAddresses, managers: ["b"] });
 });
 
 test("nothing is written after the close, so a deleted membership does not return", async () => {
