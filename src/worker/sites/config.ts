@@ -41,7 +41,7 @@ export interface ProxyAddresses {
 }
 
 export interface ProxyFacts extends ProxyAddresses, ServerFacts, Capacity {
-  /** Those that serve requests. One more checks passwords. */
+  /** Those that serve requests. If a site has passwords, one more checks them. */
   readonly threads: number;
   /** A self-signed certificate and its key, for names that wait for their first certificate. */
   readonly placeholder: string;
@@ -103,7 +103,8 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
   // retries, that attempt is made by the proxy `retries`, whose client is never reused.
   const filtersSites = truncation.length > 0 || direct.sites.some((site) => !site.routes.every(retries));
   const scripts = scriptsOf(facts, hasSignIn, innerAddress(facts, hopFile));
-  const head = { isBehindProxy: trusted.length > 0, hasSignIn, hasRetries: routes.some(retries) };
+  const lastThread = facts.threads + (hasPasswords(set) ? 1 : 0);
+  const head = { isBehindProxy: trusted.length > 0, hasSignIn, hasRetries: routes.some(retries), lastThread };
   const config = [
     ...headLines(facts, head, scripts.loadLines),
     ...section("frontend sites", [
@@ -132,7 +133,7 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
     ...section(`backend ${pooledHop.onward}`, onwardLines(facts, hopFile)),
     ...section("frontend routes", [
       `${innerBind(facts, hopFile)} ${onThreads(facts)}`,
-      `${innerBind(facts, checkerFile)} ${onThreads(facts, String(facts.threads + 1))} name ${checker}`,
+      `${innerBind(facts, checkerFile)} ${onThreads(facts, String(lastThread))} name ${checker}`,
       ...graceLines(facts, "0"),
       // The client would get 502 from `sites`, but a failure on a reused connection would be neither counted nor logged.
       ...(reusesConnections(facts) && routes.some(({ isH2c }) => isH2c) ? filterLines : []),
@@ -203,18 +204,23 @@ function awaitsCertificate({ certificateId, passesChallenges, routes, redirectTo
   return isTls && certificateId === "" && !passesChallenges;
 }
 
-type HeadOptions = Readonly<Record<"isBehindProxy" | "hasSignIn" | "hasRetries", boolean>>;
+interface HeadOptions {
+  readonly isBehindProxy: boolean;
+  readonly hasSignIn: boolean;
+  readonly hasRetries: boolean;
+  readonly lastThread: number;
+}
 
 function headLines(
   facts: ProxyFacts,
-  { isBehindProxy, hasSignIn, hasRetries }: HeadOptions,
+  { isBehindProxy, hasSignIn, hasRetries, lastThread }: HeadOptions,
   loadLines: readonly string[],
 ): readonly string[] {
-  const { threads, connectionsMax, chroot } = facts;
+  const { connectionsMax, chroot } = facts;
   return [
     ...section("global", [
       ...(chroot === undefined ? [] : [`chroot '${chroot}'`, `uid ${proxyUser}`, `gid ${proxyUser}`]),
-      `nbthread ${threads + 1}`,
+      `nbthread ${lastThread}`,
       // Each open request also has a connection to the second frontend, and one more while it waits for a task or
       // asks a sign-in service.
       `maxconn ${3 * connectionsMax}`,
