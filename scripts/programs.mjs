@@ -83,6 +83,7 @@ export const programs = {
     units: ["postgresql.service"],
     find: () => below("/usr/lib/postgresql", "bin/postgres"),
   },
+  prlimit: { debian: "util-linux" },
   prometheus: { debian: "prometheus", units: ["prometheus.service"] },
   promtool: { debian: "prometheus" },
   ps: { debian: "procps" },

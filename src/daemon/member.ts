@@ -113,7 +113,8 @@ export class Member {
 
   /** Lets the worker look for the leader. */
   start(): void {
-    const { identity, supervisor } = this.#modules;
+    const { clock, identity, record, supervisor } = this.#modules;
+    this.#scope.start("membership record", (signal) => record.run(clock, signal));
     this.#scope.start("worker", (signal) => this.#worker.run(signal));
     this.#scope.start("certificate renewal", (signal) => identity.run(this.#issuers, signal));
     this.#scope.start("certificate validity", (signal) => identity.watchValidity(signal));

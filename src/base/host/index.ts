@@ -4,6 +4,7 @@ export { credentialHelpers } from "./credential-helper.ts";
 export { deletedCodeOf } from "./deleted-code.ts";
 export { openDisk } from "./disk.ts";
 export { consumed, gathered } from "./gathered.ts";
+export { LevelWriter } from "./level-writer.ts";
 export { type LogFormat, type LogLevel, openLog } from "./log.ts";
 export { makeDirectories } from "./make-directories.ts";
 export { type MetricsRegistry, openMetrics } from "./metrics.ts";

@@ -11,7 +11,7 @@ import { type Clock, joinAddress, type Log, Wake } from "../../base/index.ts";
 import type { ManagerPeer } from "../../gen/skep/v1/dispatcher.ts";
 import { deepEqual } from "../../model/index.ts";
 import type { MembershipRecord } from "../storage/membership-record.ts";
-import type { ManagerAddresses } from "../storage/state.ts";
+import type { ManagerAddresses, SwarmMembership } from "../storage/state.ts";
 import { hostOf, splitAddress } from "./address.ts";
 
 /** Timeout for one manager address, before a node tries the alternate addresses. */
@@ -39,8 +39,6 @@ export interface AlternateAddressesModules {
 export class AlternateAddresses {
   readonly #modules: AlternateAddressesModules;
   readonly #wake = new Wake();
-  /** An address that gave a session, and that the leader does not list, such as that of the join. */
-  #unlisted: string | undefined;
   #isDue = false;
 
   constructor(modules: AlternateAddressesModules) {
@@ -69,7 +67,7 @@ export class AlternateAddresses {
     const hasChanged = this.#store(next);
     const isNewAddress = !isListed && dialled !== undefined && dialled !== this.#unlisted;
     if (!hasChanged && !isNewAddress) return;
-    if (!isListed) this.#unlisted = dialled;
+    if (!isListed && dialled !== this.#unlisted) this.#save({ unlistedAddr: dialled });
     // A new list triggers a check, except in a large swarm, where all nodes would dial the managers at once. A session
     // at an unlisted address always does, to find out which manager that address belongs to.
     this.#isDue ||= !isLarge || !isListed;
@@ -126,13 +124,21 @@ export class AlternateAddresses {
     return this.#modules.record.current.managerAddresses ?? [];
   }
 
+  get #unlisted(): string | undefined {
+    return this.#modules.record.current.unlistedAddr;
+  }
+
   /** True if the list has changed. */
   #store(managerAddresses: readonly ManagerAddresses[]): boolean {
     if (deepEqual(managerAddresses, this.#known)) return false;
-    // A full disk must not end the node. The record's next write stores the list too.
-    this.#modules.record.change((known) => ({ ...known, managerAddresses })).catch(() => undefined);
+    this.#save({ managerAddresses });
     this.#apply();
     return true;
+  }
+
+  #save(fields: Partial<SwarmMembership>): void {
+    // A full disk must not end the node. The record's next write stores the fields too.
+    this.#modules.record.change((known) => ({ ...known, ...fields })).catch(() => undefined);
   }
 
   #apply(): void {

@@ -1,14 +1,18 @@
 // The record of the present membership. Writes follow one another, and each stores the record as it is by then. So the
 // changes of one turn reach the disk together, such as a manager's new address and the end of the detour to it.
 
-import { joinAddress } from "../../base/index.ts";
+import { type Clock, joinAddress, sleep, Wake } from "../../base/index.ts";
 import { splitAddress } from "../connection/address.ts";
 import type { State, SwarmMembership } from "./state.ts";
 
+const retryMs = 5_000;
+
 export class MembershipRecord {
   readonly #state: Pick<State, "setMembership">;
+  readonly #failed = new Wake();
   #current: SwarmMembership;
   #written: Promise<void> = Promise.resolve();
+  #hasUnsaved = false;
   #isClosed = false;
 
   constructor(state: Pick<State, "setMembership">, current: SwarmMembership) {
@@ -28,18 +32,31 @@ export class MembershipRecord {
   /** Changes the record at once; resolves when it is on disk. After `close` nothing is written any more. */
   change(changed: (membership: SwarmMembership) => SwarmMembership): Promise<void> {
     this.#current = changed(this.#current);
-    const write = this.#writeAfter(this.#written);
-    this.#written = write.catch(() => undefined);
+    if (this.#isClosed) return this.#written;
+    const write = this.#written.then(() => this.#store());
+    this.#written = write.catch(() => this.#failed.notify());
     return write;
   }
 
-  async #writeAfter(earlier: Promise<void>): Promise<void> {
-    await earlier;
-    if (!this.#isClosed) await this.#state.setMembership(this.#current);
+  async #store(): Promise<void> {
+    this.#hasUnsaved = true;
+    await this.#state.setMembership(this.#current);
+    this.#hasUnsaved = false;
   }
 
-  /** Resolves when no write is under way any more. */
+  /** Repeats failed writes until the signal is aborted. That also takes the data directory's lock again. */
+  async run(clock: Clock, signal: AbortSignal): Promise<never> {
+    for (;;) {
+      await this.#failed.wait(signal);
+      await sleep(clock, retryMs, signal);
+      if (this.#hasUnsaved) await this.write().catch(() => undefined);
+    }
+  }
+
+  /** Resolves when no write is under way any more. If the last one has failed, it is tried once more. */
   close(): Promise<void> {
+    if (!this.#isClosed)
+      this.#written = this.#written.then(() => (this.#hasUnsaved ? this.#store() : undefined)).catch(() => undefined);
     this.#isClosed = true;
     return this.#written;
   }

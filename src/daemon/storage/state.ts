@@ -3,7 +3,7 @@
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Level } from "level";
-import { makeDirectories } from "../../base/host/index.ts";
+import { LevelWriter, makeDirectories } from "../../base/host/index.ts";
 import { SwarmError } from "../../base/index.ts";
 import type { KnownManager } from "../../manager/members/index.ts";
 
@@ -39,6 +39,8 @@ export interface SwarmMembership {
   readonly managers: readonly string[];
   /** The managers known at the last session, with all their addresses. */
   readonly managerAddresses?: readonly ManagerAddresses[];
+  /** An address that gave a session, and that the leader does not list, such as that of the join. */
+  readonly unlistedAddr?: string | undefined;
 }
 
 /** Each address has its port. */
@@ -141,15 +143,24 @@ export async function openState(dataDir: string, pid: number): Promise<State> {
 }
 
 async function createState(dataDir: string, db: Level<string, string>, lockOwnerFile: string): Promise<State> {
+  const writer = new LevelWriter(db);
+  const sync: object = { sync: true };
+  // On a full disk, the database may stay closed after a failed write.
+  let stored: string | undefined = await db.get(membershipKey);
   let clearing: Promise<void> = Promise.resolve();
   const clear = async (): Promise<void> => {
-    await db.del(membershipKey, { sync: true } as object);
+    await writer.write(() => db.del(membershipKey, sync));
+    stored = undefined;
     await removeRemnants(dataDir);
   };
   const state: State = {
     dataDir,
-    membership: async () => parseMembership(await db.get(membershipKey)),
-    setMembership: (membership) => db.put(membershipKey, JSON.stringify(membership), { sync: true } as object),
+    membership: async () => parseMembership(stored),
+    async setMembership(membership) {
+      const text = JSON.stringify(membership);
+      await writer.write(() => db.put(membershipKey, text, sync));
+      stored = text;
+    },
     removeManager: () => remove(dataDir, managerDirectories),
     removeLog: () => remove(dataDir, [directories.raft, directories.raftKey, directories.raftKeyTemp]),
     clear() {
@@ -159,7 +170,7 @@ async function createState(dataDir: string, db: Level<string, string>, lockOwner
     },
     async close() {
       await rm(lockOwnerFile, { force: true });
-      await db.close();
+      await writer.close();
     },
   };
   if ((await state.membership()) === undefined) await removeRemnants(dataDir);

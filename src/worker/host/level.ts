@@ -5,6 +5,7 @@
 
 import { mkdir, rm } from "node:fs/promises";
 import { Level } from "level";
+import { LevelWriter } from "../../base/host/index.ts";
 import { isRecord, type Log, messageOf, SwarmError } from "../../base/index.ts";
 import { MigrationState, NetworkHead, TaskAssignment } from "../../gen/skep/v1/dispatcher.ts";
 import type { Hold } from "../../gen/skep/v1/lease.ts";
@@ -33,13 +34,12 @@ interface Compactable {
 export class LevelState implements LocalState {
   readonly #db: Level<string, Uint8Array>;
   readonly #mark: OutdatedMark;
-  /** A write failed. LevelDB would not find later entries of the same log at the next start. */
-  #needsReopen = false;
-  #isClosed = false;
+  readonly #writer: LevelWriter;
 
   private constructor(db: Level<string, Uint8Array>, mark: OutdatedMark) {
     this.#db = db;
     this.#mark = mark;
+    this.#writer = new LevelWriter(db);
   }
 
   /**
@@ -128,28 +128,13 @@ export class LevelState implements LocalState {
    * The change survives the end of the process at any point. It is synced only if a change asks for that. After a
    * power cut, the containers and the leader know what was lost.
    */
-  async write(changes: readonly LocalChange[]): Promise<void> {
-    if (this.#needsReopen) await this.#reopen();
-    try {
-      const sync = changes.some((change) => "mustSync" in change && change.mustSync);
-      await this.#db.batch(changes.flatMap(toOperations), { sync } as object);
-    } catch (error) {
-      this.#needsReopen = true;
-      throw error;
-    }
-  }
-
-  /** Closes and opens the database. Opening LevelDB again begins a new log. */
-  async #reopen(): Promise<void> {
-    if (this.#isClosed) throw new Error("the node's local store is closed");
-    await this.#db.close();
-    await this.#db.open();
-    this.#needsReopen = false;
+  write(changes: readonly LocalChange[]): Promise<void> {
+    const sync = changes.some((change) => "mustSync" in change && change.mustSync);
+    return this.#writer.write(() => this.#db.batch(changes.flatMap(toOperations), { sync } as object));
   }
 
   close(): Promise<void> {
-    this.#isClosed = true;
-    return this.#db.close();
+    return this.#writer.close();
   }
 }
 

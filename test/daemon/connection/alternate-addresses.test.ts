@@ -31,7 +31,9 @@ test("a node keeps each address at which it has reached a manager, and takes no 
     return alternateAddresses.get(advertised) ?? advertised;
   }
 
-  expect(await dialledAmong({ [advertised]: "another", [joined]: "m" }, joined)).toBe(joined);
+  // The first daemon ends before it has found out whose address that of the join is.
+  expect(await dialledAmong({}, joined)).toBe(advertised);
+  expect(await dialledAmong({ [advertised]: "another", [joined]: "m" })).toBe(joined);
   expect(await dialledAmong({ [listed]: "m" })).toBe(listed);
   expect(await dialledAmong({ [advertised]: "m", [listed]: "m" })).toBe(advertised);
   expect(await dialledAmong({ [joined]: "m" })).toBe(joined);

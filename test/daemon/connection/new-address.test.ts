@@ -71,7 +71,7 @@ test("a worker that is killed after any of its writes still knows the new addres
   const written: SwarmMembership[] = [];
   const worker = await nodes.start(undefined, (state) => ({
     ...state,
-    setMembership: (next) => state.setMembership(next).then(() => void written.push(next)),
+    setMembership: (stored) => state.setMembership(stored).then(() => void written.push(stored)),
   }));
   await worker.join(manager, "worker");
   await manager.stop();

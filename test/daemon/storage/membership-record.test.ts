@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import {
   MembershipRecord,
   withAdvertiseAddr,
@@ -6,6 +6,7 @@ import {
   withoutManager,
 } from "../../../src/daemon/storage/membership-record.ts";
 import type { SwarmMembership } from "../../../src/daemon/storage/state.ts";
+import { VirtualClock } from "../../simulator/index.ts";
 
 const membership: SwarmMembership = {
   format: 1,
@@ -53,17 +54,38 @@ test("the changes of one turn reach the disk together, so no stop separates them
   expect(writes[0]?.membership).toEqual({ ...membership, managerAddresses, managers: ["b"] });
 });
 
-test("nothing is written after the close, so a deleted membership does not return", async () => {
-  const { record, writes } = aRecord();
+test("the close waits for earlier changes and writes no later one, so a deleted membership does not return", async () => {
+  const written: SwarmMembership[] = [];
+  const setMembership = (stored: SwarmMembership) => turn().then(() => void written.push(stored));
+  const record = new MembershipRecord({ setMembership }, membership);
   void record.change((known) => ({ ...known, managers: ["b"] }));
-  const late = record.change((known) => ({ ...known, managers: ["c"] }));
   await turn();
-  const closed = record.close();
-  writes[0]?.done();
-  await closed;
-  await late;
+  void record.change((known) => ({ ...known, managers: ["c"] }));
+  await record.close();
   await record.write();
-  expect(writes).toHaveLength(1);
+  expect(written.map(({ managers }) => managers)).toEqual([["b"], ["c"]]);
+});
+
+test("the close repeats a write that has failed", async () => {
+  const setMembership = vi.fn(async (_next: SwarmMembership) => {}).mockRejectedValueOnce(new Error("disk full"));
+  const record = new MembershipRecord({ setMembership }, membership);
+  await expect(record.change((known) => ({ ...known, managers: ["b"] }))).rejects.toThrow("disk full");
+  await record.close();
+  expect(setMembership.mock.calls.map(([{ managers }]) => managers)).toEqual([["b"], ["b"]]);
+});
+
+test("a failed write is repeated until the disk takes it", async () => {
+  const full = new Error("disk full");
+  const setMembership = vi
+    .fn(async () => {})
+    .mockRejectedValueOnce(full)
+    .mockRejectedValueOnce(full);
+  const record = new MembershipRecord({ setMembership }, membership);
+  const clock = new VirtualClock();
+  void record.run(clock, new AbortController().signal);
+  await expect(record.write()).rejects.toThrow(full);
+  await clock.advance(60_000);
+  expect(setMembership).toHaveBeenCalledTimes(3);
 });
 
 test("a demoted manager forgets its raft membership", () => {

@@ -1,8 +1,11 @@
+import { execFileSync } from "node:child_process";
 import { mkdir, mkdtemp, readdir, rm, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import process from "node:process";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { openState, type SwarmMembership } from "../../../src/daemon/storage/state.ts";
+import { needs, programPath } from "../../support/programs.ts";
 
 let dir = "";
 beforeEach(async () => {
@@ -27,6 +30,22 @@ it("stores the membership in a folder that only its owner can read", async () =>
   const second = await openState(dir, 8);
   expect(await second.membership()).toEqual(membership);
   expect((await stat(dir)).mode & 0o777).toBe(0o700);
+  await second.close();
+});
+
+it(...needs(["prlimit"], "what is stored after a torn write is found at the next start"), async () => {
+  const limitFiles = (bytes: string) =>
+    execFileSync(programPath("prlimit"), [`--pid=${process.pid}`, `--fsize=${bytes}:`]);
+  const first = await openState(dir, 7);
+  await first.setMembership(membership);
+  limitFiles("1000");
+  const torn = first.setMembership({ ...membership, duplicateError: "x".repeat(2_000) });
+  await expect(torn.finally(() => limitFiles("unlimited"))).rejects.toThrow("File too large");
+  expect(await first.membership()).toEqual(membership);
+  await first.setMembership({ ...membership, raftId: 7 });
+  await first.close();
+  const second = await openState(dir, 8);
+  expect(await second.membership()).toEqual({ ...membership, raftId: 7 });
   await second.close();
 });
 
