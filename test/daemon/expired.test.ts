@@ -2,8 +2,10 @@
 // allow.
 
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { freePort } from "../../scripts/free-ports.ts";
 import { systemClock } from "../../src/base/host/index.ts";
 import { silentLog } from "../../src/base/index.ts";
+import { openState, type SwarmMembership } from "../../src/daemon/storage/state.ts";
 import { NodeRole, type NodeSpec } from "../../src/gen/skep/v1/specs.ts";
 import { issueWithoutLeader } from "../../src/manager/ca/index.ts";
 import { LeaderLink } from "../../src/rpc/index.ts";
@@ -80,6 +82,20 @@ test("three managers and a worker recover by themselves, and the leader knows th
     return identity !== undefined && row?.certificate?.fingerprint === identity.fingerprint;
   };
   await expect.poll(() => again.every(recorded)).toBe(true);
+});
+
+test("a worker renews its certificate at the only address at which it reaches the manager", async () => {
+  const [manager] = managers as [TestNode];
+  const worker = await joined("worker");
+  await offFor100Days([worker]);
+  const addr = `127.0.0.1:${await freePort()}`;
+  const detour = { nodeId: identityOf(manager)?.nodeId ?? "", addr, otherAddrs: [], worked: [manager.addr] };
+  const state = await openState(worker.directory, process.pid);
+  const known = (await state.membership()) as SwarmMembership;
+  await state.setMembership({ ...known, managers: [addr], managerAddresses: [{ ...detour, isDetoured: true }] });
+  await state.close();
+  const again = await startAgain(worker);
+  await expect.poll(() => isConnected(again)).toBe(true);
 });
 
 test("one of three managers continues alone when it is forced to", async () => {

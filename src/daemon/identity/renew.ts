@@ -29,11 +29,12 @@ export async function requestRenewal(
     csr,
     ...(hasValidCertificate ? {} : expiredCertificateProof(credentials, csr, pki)),
   });
+  const { root, alternateAddresses } = credentials;
   const local = issuers.local();
   const response = local
     ? await local.issueLocal(credentials.nodeId, csr)
     : await requestFromManagers(
-        hasValidCertificate ? { as: credentials } : { root: credentials.root },
+        hasValidCertificate ? { as: credentials } : { root, ...(alternateAddresses && { alternateAddresses }) },
         request,
         issuers.managers(),
         signal,

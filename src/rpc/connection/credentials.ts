@@ -15,7 +15,7 @@ export interface Credentials {
 }
 
 /** The address at which this node reaches the manager that advertises `addr`. Every connection to a manager uses it. */
-export function reachableAt(addr: string, { alternateAddresses }: Credentials): string {
+export function reachableAt(addr: string, { alternateAddresses }: Pick<Credentials, "alternateAddresses">): string {
   return alternateAddresses?.get(addr) ?? addr;
 }
 

@@ -39,10 +39,10 @@ const options: ChannelOptions = {
 type ClientClass<Client> = new (target: string, credentials: ChannelCredentials, options: ChannelOptions) => Client;
 
 /**
- * How to verify the other end, and which identity to present. The caller is a member, or a joining node with or without
- * the root.
+ * How to verify the other end, and which identity to present. The caller is a member, a node that knows only the root
+ * because it joins or its certificate has expired, or a joining node without the root.
  */
-export type Trust = { readonly as: Credentials } | { readonly root: string } | "unverified";
+export type Trust = { readonly as: Credentials } | Pick<Credentials, "root" | "alternateAddresses"> | "unverified";
 
 /**
  * A client of one service at `addr` (host or host:port). `overrides` options override the common ones. Nothing is sent
@@ -55,7 +55,9 @@ export function clientTo<Client>(
   overrides: ChannelOptions = {},
 ): Client {
   setLogVerbosity(logVerbosity.NONE);
-  const { host, port } = hostAndPort(typeof trust === "object" && "as" in trust ? reachableAt(addr, trust.as) : addr);
+  const { host, port } = hostAndPort(
+    trust === "unverified" ? addr : reachableAt(addr, "as" in trust ? trust.as : trust),
+  );
   const target = grpcTarget(host, port);
   return new Client(target, credentialsFor(trust), { ...options, ...overrides });
 }
