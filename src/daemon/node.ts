@@ -225,20 +225,11 @@ export class LocalNode implements SwarmNode {
     successMessage: string,
     start: (signal: AbortSignal) => Promise<Member>,
   ): Promise<string> {
-    const { state, log } = this.#modules;
+    const { log } = this.#modules;
     this.#becomePending(nodeAddr);
     const { signal } = this.#attempt;
     try {
-      const member = await this.#runStartAttempt(async (signal) => {
-        const started = await start(signal);
-        try {
-          await state.setMembership(started.membership);
-          return started;
-        } catch (error) {
-          await started.stop();
-          throw error;
-        }
-      });
+      const member = await this.#runStartAttempt(start);
       this.#becomeActive(member);
       const { nodeId, clusterId } = member.membership;
       log.info(successMessage, { nodeId, clusterId });
@@ -284,8 +275,7 @@ export class LocalNode implements SwarmNode {
       });
       return known.nodeId;
     } catch (error) {
-      await state.setMembership(known);
-      void this.resume();
+      await state.setMembership(known).finally(() => void this.resume());
       throw error;
     }
   }
@@ -401,7 +391,9 @@ export class LocalNode implements SwarmNode {
     for (let failures = 1; !signal.aborted; failures++) {
       const waitMs = exponentialMs({ firstMs: retryFirstMs, maxMs: retryMaxMs }, failures);
       try {
-        this.#becomeActive(await this.#runStartAttempt(() => starter.resume(membership, signal)));
+        // A failed attempt may have stored a Raft ID.
+        const resume = async () => starter.resume((await state.membership()) ?? membership, signal);
+        this.#becomeActive(await this.#runStartAttempt(resume));
         return problemLog.recovered();
       } catch (error) {
         if (signal.aborted) return;

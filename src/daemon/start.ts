@@ -88,6 +88,8 @@ export class MemberStarter {
       format: 1,
       clusterId: cluster.clusterId,
       nodeId: cluster.nodeId,
+      // The supervisor would store its own ID before the swarm exists. After a crash, neither start nor init would work.
+      raftId: newRaftId(random),
       listenAddr,
       advertiseAddr,
       dataPathAddr,
@@ -169,8 +171,7 @@ export class MemberStarter {
       const own = { nodeId, taskIds: worker.taskIds, dataPathAddr: options.dataPathAddr || dataPathAddr };
       await worker.stop();
       try {
-        const stored = await this.#storeRestored(read, { ...options, ...own }, signal);
-        // After a crash from here on, the node starts as the manager.
+        const stored = await this.#storeRestored(read, { ...options, ...own, worker: worker.membership }, signal);
         await stored.record.write();
         return await this.#startAsLeader(stored, undefined, signal);
       } catch (error) {
@@ -192,15 +193,19 @@ export class MemberStarter {
     return readBackup(backup, { ...this.#modules, newDigest: sha256, sealer, sealerOf }, laterStates);
   }
 
-  /** Writes the keys, the log and the certificate of the restored manager. */
+  /** Writes the keys, the log and the certificate of the restored manager. `worker`: its membership until now. */
   async #storeRestored(
     read: ReadBackup,
-    options: RestoreOptions & { readonly nodeId: string; readonly taskIds?: ReadonlySet<string> },
+    options: RestoreOptions & {
+      readonly nodeId: string;
+      readonly taskIds?: ReadonlySet<string>;
+      readonly worker?: SwarmMembership;
+    },
     signal: AbortSignal,
   ): Promise<StoredMemberState> {
-    const { clock, disk, log, random } = this.#modules;
+    const { clock, disk, log, random, state } = this.#modules;
     const { recreateCluster, restoredSnapshot, seedMember } = await loadManager();
-    const { nodeId, taskIds, listenAddr, advertiseAddr, dataPathAddr, lastSnapshot } = options;
+    const { nodeId, taskIds, listenAddr, advertiseAddr, dataPathAddr, lastSnapshot, worker } = options;
     const { clusterId } = read.header;
     const cluster = await recreateCluster(read.cluster, nodeId, this.#modules);
     signal.throwIfAborted();
@@ -222,18 +227,12 @@ export class MemberStarter {
     const seed = { disk, log, sealer: keyRing.managerKeys.newSealer() };
     const snapshot = await restoredSnapshot(read, manager, options.isDrill);
     await seedMember({ id: raftId, directory: directories.raft }, seed, snapshot);
-    // The certificate comes last, so that a worker that crashes earlier is still a worker.
+    const own = { raftId, listenAddr, advertiseAddr, dataPathAddr };
+    // After a crash, the certificate decides whether a worker has become the manager. With autolock, it needs the unlock
+    // key either way. Without the Raft ID, its start would delete the new log and keys.
+    if (worker) await state.setMembership({ ...worker, ...own });
     const identity = await adopt(cluster, { ...this.#modules, keyAtRest: keyRing });
-    const record = this.#newRecord({
-      format: 1,
-      clusterId,
-      nodeId,
-      raftId,
-      listenAddr,
-      advertiseAddr,
-      dataPathAddr,
-      managers: [advertiseAddr],
-    });
+    const record = this.#newRecord({ format: 1, clusterId, nodeId, ...own, managers: [advertiseAddr] });
     return { record, identity, keyRing };
   }
 
@@ -265,7 +264,10 @@ export class MemberStarter {
    */
   async resume(membership: SwarmMembership, signal: AbortSignal): Promise<Member> {
     // Only a manager has a Raft ID. A crash during a demotion may leave its log and keys, which must not lock a worker.
-    if (membership.raftId === undefined) await this.#modules.state.removeLog();
+    if (membership.raftId === undefined) {
+      await this.#modules.state.removeLog();
+      this.forget();
+    }
     const { identity, keyRing } = await this.#loadStoredIdentity();
     if (membership.raftId === undefined && !isManager(identity.role)) await this.#modules.state.removeManager();
     signal.throwIfAborted();
@@ -303,7 +305,7 @@ export class MemberStarter {
     return { host, port: 0 };
   }
 
-  /** For the first manager, or the only one. After a rejection nothing runs. */
+  /** For the first manager, or the only one. Resolves once the membership is stored. After a rejection nothing runs. */
   async #startAsLeader(storedState: StoredMemberState, bootstrap: Bootstrap, signal: AbortSignal): Promise<Member> {
     const bounded = AbortSignal.any([signal, AbortSignal.timeout(initTimeoutMs)]);
     const parts = this.#createParts(storedState);
@@ -312,6 +314,7 @@ export class MemberStarter {
     try {
       await manager.untilLeading(bounded);
       await settledWithin(this.#modules.clock, initReadyMs, member.untilConnected());
+      await parts.record.write();
       return member;
     } catch (error) {
       await member.stop();
@@ -327,7 +330,7 @@ export class MemberStarter {
     this.#keyRing = await KeyRing.open(unlockKey, this.#modules);
   }
 
-  /** Drops the key ring. The node is in no swarm any more. */
+  /** Drops the key ring, because its file is gone. */
   forget(): void {
     this.#keyRing = undefined;
   }

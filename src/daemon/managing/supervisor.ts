@@ -209,7 +209,7 @@ export class ManagerSupervisor {
     const { clock, keyRing, record } = this.#modules;
     this.#failure = undefined;
     this.#retryAtMs = undefined;
-    if (record.current.raftId === undefined) await this.#assignRaftId(bootstrap, signal);
+    if (record.current.raftId === undefined) await this.#assignRaftId(signal);
     const { managers, advertiseAddr } = record.current;
     const { ManagerRuntime } = await loadManager({ isOnlyManager: managers.every((each) => each === advertiseAddr) });
     const keys = keyRing.managerKeys;
@@ -224,17 +224,13 @@ export class ManagerSupervisor {
     return this.#runtime;
   }
 
-  /**
-   * Prepares a new manager: its own Raft ID, an empty log and a new key. This is on disk before anything else happens.
-   */
-  async #assignRaftId(bootstrap: Bootstrap, signal: AbortSignal): Promise<void> {
+  /** Gives a manager that joins its Raft ID, an empty log and a new key. This is on disk before it does anything. */
+  async #assignRaftId(signal: AbortSignal): Promise<void> {
     const { random, record, keyRing } = this.#modules;
-    // A new swarm has keys already. The log of an earlier membership belongs to another member.
+    // The log of an earlier membership belongs to another member.
     if (keyRing.keys === undefined) await this.#renewKeys();
     const advertiseAddr = await this.#address(signal);
-    const assigned = { advertiseAddr, raftId: newRaftId(random) };
-    const isJoining = bootstrap === undefined;
-    await record.change((membership) => ({ ...membership, ...assigned, ...(isJoining && { isJoining }) }));
+    await record.change((membership) => ({ ...membership, advertiseAddr, raftId: newRaftId(random), isJoining: true }));
   }
 
   async #renewKeys(): Promise<void> {
