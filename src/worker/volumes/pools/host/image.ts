@@ -62,9 +62,12 @@ export async function growImage(directory: string, sizeBytes: number): Promise<v
   await shell(directory, script, String(sizeBytes));
 }
 
-/** The loop device detaches itself with the last mount. */
+/** The loop device detaches itself with the last mount. The script goes before `mnt`, so `mountImage` makes both again. */
 export async function removeImage(directory: string): Promise<void> {
-  await shell(directory, "! mountpoint -q mnt || umount mnt; [ ! -d mnt ] || rmdir mnt; rm -f pool.img mount.sh");
+  await shell(
+    directory,
+    "! mountpoint -q mnt || umount mnt; rm -f mount.sh; [ ! -d mnt ] || rmdir mnt; rm -f pool.img",
+  );
 }
 
 /** Has systemd mount the pool before the engine starts. Without systemd, the daemon mounts it. */

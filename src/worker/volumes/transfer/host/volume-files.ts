@@ -16,7 +16,7 @@
 //    which `installed` can tell after a crash whether the rename has happened.
 
 import { mkdirSync, renameSync } from "node:fs";
-import { chmod, chown, mkdir, readdir, rename, rm, stat } from "node:fs/promises";
+import { chmod, chown, readdir, rename, rm, stat } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { makeDirectories } from "../../../../base/host/index.ts";
@@ -322,9 +322,9 @@ export class HostVolumeFiles implements VolumeFiles {
   }
 
   async setAside({ mountpoint }: EngineVolume, aside: EngineVolume): Promise<void> {
-    await rename(mountpoint, aside.mountpoint);
+    renameSync(mountpoint, aside.mountpoint);
+    mkdirSync(mountpoint);
     await flush(dirname(aside.mountpoint));
-    await mkdir(mountpoint);
   }
 
   /** Sets the files aside, and leaves hard links to them in the volume if that is possible. */
