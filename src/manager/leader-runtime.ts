@@ -187,7 +187,8 @@ export class LeaderRuntime {
     const promoter = new Promoter({ ...modulesOf("mover"), ...core });
     const cycleNow: StandbyLoop["cycleNow"] = (...request) => this.standbys.cycleNow(...request);
     this.mover = new Mover({ ...modulesOf("mover"), ...core, promoter, standbys: { cycleNow } });
-    this.archives = new Archives({ ...modulesOf("mover"), ...core, moves: this.mover });
+    const controlWriter = modulesOf("control").writer;
+    this.archives = new Archives({ ...modulesOf("mover"), ...core, moves: this.mover, controlWriter });
     this.pastUsage =
       modules.usageCopy &&
       pastUsageOf({

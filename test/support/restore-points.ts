@@ -16,6 +16,8 @@ export interface Version {
   readonly migration?: string;
   readonly dbLabels?: string;
   readonly webLabels?: string;
+  /** The node of the uploads. */
+  readonly filesNode?: string;
 }
 
 export const composeFile = ({
@@ -25,6 +27,7 @@ export const composeFile = ({
   migration = "sleep 1",
   dbLabels = "",
   webLabels = "",
+  filesNode = "w2",
 }: Version) => `name: shop
 services:
   db:
@@ -35,7 +38,7 @@ services:
     image: files:1
     volumes: [uploads:/data]
     networks: [storage]
-    deploy: {placement: {constraints: [node.hostname==w2]}}
+    deploy: {placement: {constraints: [node.hostname==${filesNode}]}}
   cache: {image: "cache:${cache}", networks: [apart]}
   web:
     image: web:${web}
@@ -55,7 +58,7 @@ export async function startShop({
 }: SimClusterOptions & { readonly hasBackups?: boolean; readonly first?: Version } = {}) {
   const cluster = await SimCluster.start({ hosts: 2, hasData: true, isSilent: true, ...options });
   for (const { disk } of cluster.hosts) if (disk) disk.isIdle = true;
-  const diskOf = (volume: string) => cluster.host(volume.includes("rows") ? "w1" : "w2").disk;
+  const diskOf = (volume: string) => cluster.host(volume.includes("rows") ? "w1" : (first.filesNode ?? "w2")).disk;
   const write = (volume: string, word: string): void => {
     const directory = diskOf(volume)?.directoryOf(volume) ?? expect.unreachable(`no volume ${volume}`);
     directory.content = { count: 1, lastWriter: word, lastWriteMs: cluster.clock.now() };

@@ -140,6 +140,7 @@ export { planConversion } from "./volumes/conversion.ts";
 export { exportedSourcesOf, sourceUsesOf } from "./volumes/exported.ts";
 export { NodeFacts } from "./volumes/facts.ts";
 export { awaitsFirstStart } from "./volumes/first-start.ts";
+export { type HeldWriter, holdWriters, releaseWriters } from "./volumes/held-writers.ts";
 export { formerDirectoryOf } from "./volumes/mounts.ts";
 export { ProvisionalHomes, updateProvisionalHomes } from "./volumes/provisional-homes.ts";
 export { awaitRecentWrites } from "./volumes/recent-writes.ts";

@@ -21,7 +21,7 @@ export interface PlannedVolume {
 /** Keeps the URL of a large group short. */
 const idLength = 16;
 
-/** Restores all volumes onto one node, or none. Call `requireHomesOff` first. */
+/** Restores the volumes onto one node. No task starts on a part of them. Call `requireHomesOff` first. */
 export async function restoreSnapshots(
   volumes: readonly PlannedVolume[],
   { query: given, quiet }: { readonly query: Query; readonly quiet: boolean },
@@ -43,7 +43,9 @@ export async function restoreSnapshots(
     context,
   ).catch((error: unknown) => {
     if (!(error instanceof ConnectionLost)) throw error;
-    throw new CliError(`${error.message}: the restore may or may not have happened, so run it again`);
+    const start =
+      others.length > 0 && given["replace"] ? ", and then 'skep stack start' if the project is stopped" : "";
+    throw new CliError(`${error.message}: the restore may or may not have happened, so run it again${start}`);
   });
   const outcomes = [result, ...(result.With ?? [])];
   for (const [at, { name, plan }] of volumes.entries()) {

@@ -129,7 +129,7 @@ export class Recovery {
       return this.#modules.archives.follow((reporter) => this.#checkouts.restore(request, reporter), client);
     if (request.isFromStandby)
       return this.#modules.archives.follow((reporter) => this.#standbys.restore(request, reporter), client);
-    // Companions are further volumes for the same node. Either all are restored, or none.
+    // Companions are further volumes for the same node. No task starts on a part of them.
     const requests = [request, ...(request.companions ?? []).map((each) => ({ ...request, ...each }))];
     return this.#modules.archives.restoreFrom(async (reporter) => {
       const { signal } = reporter;

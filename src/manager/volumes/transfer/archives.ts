@@ -29,9 +29,9 @@ import { convertDirectory } from "./convert.ts";
 import { requireUnconverted } from "./directory-restore.ts";
 import { type ProgressReporter, streamEvents } from "./events.ts";
 import { Export } from "./export.ts";
-import { GroupRestore } from "./group-restore.ts";
+import { GroupRestore, type GroupRestoreModules } from "./group-restore.ts";
 import { VolumeLocks } from "./locks.ts";
-import { Restore, type RestoreModules, type RestoreOrder } from "./restore.ts";
+import { Restore, type RestoreOrder } from "./restore.ts";
 import { requireHarmlessRestore, requireWholeBackup } from "./whole-volume.ts";
 
 /** @limit Volumes: concurrent volume backups and restores */
@@ -40,7 +40,7 @@ const archivesMax = 32;
 const pointWaitMs = 10 * 60_000;
 const pollMs = 200;
 
-export interface ArchivesModules extends RestoreModules {
+export interface ArchivesModules extends GroupRestoreModules {
   readonly volumes: Pick<NodeVolumes, "list">;
   readonly journal?: {
     recordOutcome<T>(kind: "backup" | "restore", ids: readonly string[], nodeId: string, work: Promise<T>): Promise<T>;

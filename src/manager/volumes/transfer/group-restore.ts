@@ -1,20 +1,28 @@
-// Restores the lost volumes of a group onto one node. One transaction changes all their homes, so no task starts on a
-// part of the data.
+// Restores the volumes of a group onto one node, so that no task starts on a part of the data. For lost volumes, one
+// transaction changes all their homes. The writers of volumes that are restored *in place* are *held*, or stopped in the store.
 
-import { asError, childController, mapAtMost } from "../../../base/index.ts";
-import { type ArchiveResult, copyTransitions, isBindDirectory, isWithin } from "../../../model/index.ts";
-import type { Transaction } from "../../../store/index.ts";
+import { asError, childController, isKind, mapAtMost, messageOf, SwarmError } from "../../../base/index.ts";
+import { type ArchiveResult, copyTransitions, isBindDirectory, isCopyLost, isWithin } from "../../../model/index.ts";
+import type { Transaction, Writer } from "../../../store/index.ts";
+import { type HeldWriter, holdWriters, releaseWriters } from "../../control/index.ts";
 import type { ProgressReporter } from "./events.ts";
 import { type Installed, Restore, type RestoreModules, type RestoreOrder } from "./restore.ts";
 
 /** Concurrent downloads in the restore of a group. */
 const downloadsMax = 4;
 
+export interface GroupRestoreModules extends RestoreModules {
+  /** Only control stops and starts services. */
+  readonly controlWriter: Writer;
+}
+
 interface Member {
   readonly order: RestoreOrder;
   readonly restore: Restore;
   /** The number of the group's directories that contain it. */
   readonly depth: number;
+  /** The node is the volume's home, and has its data. */
+  readonly isInPlace: boolean;
   doneBytes: number;
   install?: () => Promise<Installed>;
   installed?: Installed;
@@ -22,15 +30,21 @@ interface Member {
 
 export class GroupRestore {
   readonly #members: readonly Member[];
-  readonly #modules: RestoreModules;
+  readonly #modules: GroupRestoreModules;
+  #held: HeldWriter[] = [];
   #beforeInstall: (() => Promise<void>) | undefined;
 
-  constructor(orders: readonly RestoreOrder[], modules: RestoreModules) {
+  constructor(orders: readonly RestoreOrder[], modules: GroupRestoreModules) {
     this.#modules = modules;
+    const isInPlace = ({ volume, nodeId }: RestoreOrder): boolean => {
+      const row = modules.store.table("volume").get(volume);
+      return row?.home === nodeId && !isCopyLost(row);
+    };
     this.#members = orders.map((order) => ({
       order,
       restore: new Restore(order, modules),
       depth: orders.filter((outer) => outer !== order && isWithin(order.volume, outer.volume)).length,
+      isInPlace: isInPlace(order),
       doneBytes: 0,
     }));
   }
@@ -49,7 +63,12 @@ export class GroupRestore {
     const { copier, jobs, log, signal: leadership } = this.#modules;
     const nodeId = this.#members[0]?.order.nodeId ?? "";
     try {
-      await this.#restore(roundsOf(this.#members), reporter);
+      await this.#restore(roundsOf(this.#members), reporter).catch(async (error: unknown) => {
+        // Without the leadership nothing can be recorded, and the writers stay held.
+        await this.#recordFailure(error).catch(() => undefined);
+        throw error;
+      });
+      await this.#release();
     } finally {
       const orders = this.#members.map(({ order }) => ({ ...order, from: nodeId, to: nodeId }));
       await Promise.all(orders.map((order) => copier.discard(order, leadership)));
@@ -63,7 +82,36 @@ export class GroupRestore {
   }
 
   explain(error: unknown): unknown {
-    return this.#members.map(({ restore }) => restore.explain(error)).find((each) => each !== error) ?? error;
+    const cause = this.#members.map(({ restore }) => restore.explain(error)).find((each) => each !== error) ?? error;
+    if (this.#held.length === 0) return cause;
+    const starts = [...new Set(this.#held.map(({ stack }) => `'skep stack start ${stack}'`))].join(" and ");
+    const text = `${messageOf(cause)}. The services stay stopped, because a part of their data may have been replaced. Run the restore again, and then ${starts}`;
+    const { kind, code } = cause instanceof SwarmError ? cause : new SwarmError("Unknown", "");
+    return new SwarmError(kind, text, { cause, ...(code && { code }) });
+  }
+
+  /** Records the volumes that were replaced in place. If there is none for sure, their writers start again. */
+  async #recordFailure(error: unknown): Promise<void> {
+    const { writer } = this.#modules;
+    const replaced = this.#members.flatMap(({ isInPlace, installed }) => (isInPlace && installed) || []);
+    if (replaced.length > 0)
+      return writer.update((tx) => {
+        for (const { record } of replaced) record(tx);
+      });
+    if (!isKind(error, "Unavailable")) await this.#release();
+  }
+
+  async #hold(round: readonly Member[]): Promise<void> {
+    const { controlWriter, clock } = this.#modules;
+    const volumes = round.flatMap(({ order, isInPlace }) => (isInPlace ? order.volume : []));
+    if (volumes.length > 0)
+      this.#held.push(...(await controlWriter.update((tx) => holdWriters(tx, volumes, clock.now()))));
+  }
+
+  async #release(): Promise<void> {
+    const { controlWriter, clock } = this.#modules;
+    if (this.#held.length > 0) await controlWriter.update((tx) => releaseWriters(tx, this.#held, clock.now()));
+    this.#held = [];
   }
 
   /**
@@ -84,6 +132,7 @@ export class GroupRestore {
     await this.#beforeInstall?.();
     await writer.update((tx) => this.#expectCopies(tx));
     const install = async (): Promise<void> => {
+      if (!this.#beforeInstall) await this.#hold(round);
       for (const member of round) {
         if (member.install) member.installed = await member.install();
         if (member.installed && this.#beforeInstall) await writer.update(member.installed.record);
