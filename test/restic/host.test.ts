@@ -96,6 +96,16 @@ describe(...needs(["restic"], "restic", { timeout: 240_000 }), () => {
     expect(await restic.snapshots(volume, signal)).toContainEqual({ ...facts, id, bytes });
   });
 
+  test("restores a single path whose name is not UTF-8", async () => {
+    sh(`mkdir -p latin/tree only; cd latin/tree; touch other "$(printf 'caf\\351')"`);
+    const { id } = await restic.saveDirectory(node, join(directory, "latin/tree"), facts, call);
+    await restic.restoreDirectory(node, id, join(directory, "only/tree"), {
+      signal,
+      only: Buffer.from("café", "latin1"),
+    });
+    expect(readdirSync(join(directory, "only/tree"), "latin1")).toEqual(["café"]);
+  });
+
   test("lists and reads single paths, whatever their names", async () => {
     const top = "-a:[b]* ü";
     sh(

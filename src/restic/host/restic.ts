@@ -331,8 +331,8 @@ export class HostRestic implements Restic {
     }
     const flags = ["--json", "--sparse", ...(verifies ? ["--verify"] : []), `--target=${target}`];
     const args = ["restore", ...flags, id];
-    const command = call.only ? withPaths([...args, "--include"], [patternOf(call.only)]) : { args };
-    const wrapper = withRestoreTarget(target);
+    const command = call.only ? withPaths([...args, "--include"], [patternOf(call.only)]) : withPaths(args, []);
+    const wrapper = [...withRestoreTarget(target), ...(command.wrapper ?? [])];
     for await (const message of this.#calls.messages({ ...reading(), ...command, wrapper })) {
       const doneBytes = countOf(message, "bytes_restored") + countOf(message, "bytes_skipped");
       onProgress?.({ doneBytes, totalBytes: countOf(message, "total_bytes") });
