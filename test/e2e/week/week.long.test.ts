@@ -65,6 +65,8 @@ onRealHosts(...needs([...weekPrograms, "weed"], "a user's week"), () => {
       week.hasOldManager = true;
 
       await live(week, "the first deploy", setUp);
+      // The upgrade restarts no task, so the published port becomes strict only with the next release.
+      week.problems = ["service-warning shop_search"];
       await live(week, "the manager's upgrade", () => upgrade(week, week.first, deb));
       week.hasOldManager = false;
       await live(week, "a new release beside an old worker", release);
