@@ -56,14 +56,16 @@ onRealHosts(...needs(["restic", "rclone", "rsync"], "an idle group", { timeout: 
     await skep("backup restore -q --yes /srv/app/uploads f");
     expect(await sh("stat -c '%u:%g %a' /srv/app/uploads/f; cat /srv/app/uploads/f")).toBe("33:33 600\nsaved\n");
 
+    const tasks = async () => (await host.containers(["com.docker.swarm.task.id"])).length;
+    await sh(`echo later | tee ${files}`);
+    await skep("backup restore -q --yes shop");
+    expect([await sh(`cat ${files}`), await tasks()]).toEqual(["saved\n".repeat(3), 2]);
+
     await skep("service scale shop_db=0 shop_app=0");
     await until("the volume is gone", () => host.engine.http.ok("DELETE", "/volumes/shop_rows"));
     await sh("rm -r /srv/app /srv/shop");
     await skep("service scale -d shop_db=1 shop_app=1");
     expect(await skep("backup restore --all")).toBe("shop_rows\n/srv/app\n/srv/app/uploads\n@files:shop\n");
-    expect([
-      await sh(`cat ${files} /srv/shop/db.conf`),
-      (await host.containers(["com.docker.swarm.task.id"])).length,
-    ]).toEqual(["saved\n".repeat(4), 2]);
+    expect([await sh(`cat ${files} /srv/shop/db.conf`), await tasks()]).toEqual(["saved\n".repeat(4), 2]);
   });
 });
