@@ -12,6 +12,7 @@ import {
   httpSticky,
   httpStripPath,
   isStopped,
+  localDataOf,
   type PayloadKind,
   pageFault,
   parsePasswords,
@@ -25,16 +26,13 @@ import type { View } from "../view.ts";
 /** Access rules belong to the routes, and are left out, so `allowed` is empty. */
 export function siteRulesOf(view: View, service: Service): ProxyRules {
   const spec = specOf(view, service);
-  // A script may scale a site down for a moment, so the proxy *holds* its requests for a while until a task is back.
-  // Requests do not wait for a stopped service, or for one with its own maintenance page.
-  const holds = replicasOf(spec) === 0 && !isStopped(service) && !spec.sites?.page;
-  const scaledMs = millis(revisionOf(view, service.id, service.revision).meta?.createdAt);
+  const heldMs = heldSinceMs(view, service);
   const pathRedirects = httpRedirectPaths
     .of(spec)
     ?.map(({ from, to }) => `${from} ${to}`)
     .join("\n");
   return {
-    ...(holds && { holdsUntil: Math.ceil(scaledMs / 1000) + holdSeconds }),
+    ...(heldMs !== undefined && { holdsUntil: Math.ceil(heldMs / 1000) + holdSeconds }),
     ...(pathRedirects && { pathRedirects }),
     serviceId: service.id,
     allowed: [],
@@ -46,6 +44,23 @@ export function siteRulesOf(view: View, service: Service): ProxyRules {
     stripsPath: httpStripPath.of(spec) === "true",
     isUnlogged: httpLog.of(spec) === "false",
   };
+}
+
+/**
+ * A script may scale a site down for a moment, and a restore may stop it, so the proxy *holds* its requests for a while
+ * until a task is back. Requests do not wait for a service that a user has stopped, or that has its own maintenance page.
+ */
+function heldSinceMs(view: View, service: Service): number | undefined {
+  const spec = specOf(view, service);
+  if (spec.sites?.page) return undefined;
+  if (!isStopped(service))
+    return replicasOf(spec) === 0 ? millis(revisionOf(view, service.id, service.revision).meta?.createdAt) : undefined;
+  const stoppedMs = millis(service.stoppedAt);
+  const isForRestore = localDataOf(spec, service.id, 1).some(({ id }) => {
+    const { move, home } = view.table("volume").get(id) ?? {};
+    return move !== undefined && move.to === home && millis(move.startedAt) <= stoppedMs;
+  });
+  return isForRestore ? stoppedMs : undefined;
 }
 
 interface SitePayload {

@@ -4,6 +4,7 @@ import { afterEach, expect, test, vi } from "vitest";
 import { SwarmError } from "../../../src/base/index.ts";
 import { TransferStep } from "../../../src/gen/skep/v1/transfer.ts";
 import { TransferJobs } from "../../../src/manager/volumes/transfer/index.ts";
+import { siteRulesOf } from "../../../src/store/index.ts";
 import { commandLineOf } from "../../cli/support/cluster.ts";
 import { type Shop, startShop } from "../../support/restore-points.ts";
 
@@ -47,6 +48,22 @@ test("without a fault, the project runs again, and a stopped service stays stopp
   await shop.ok(shop.withFile("compose stop files", {}));
   expect((await shop.ok(line)).err).not.toContain("WARNING");
   expect(await stateOf(shop)).toEqual(["old orders", "old files", 1, 0]);
+});
+
+test("the proxy lets requests wait for a service that the restore has stopped, but for no other", async () => {
+  const shop = await startOnOneNode();
+  await shop.ok(shop.withFile("compose stop files", {}));
+  let rules: unknown[] = [];
+  beforeInstall("shop_uploads", async () => {
+    rules = ["db", "files"]
+      .map((key) => siteRulesOf(shop.cluster.store, shop.serviceOf(key) ?? expect.unreachable()))
+      .map(({ isStopped, holdsUntil = 0 }) => ({ isStopped, holds: holdsUntil * 1_000 > shop.cluster.clock.now() }));
+  });
+  await shop.ok(line);
+  expect(rules).toEqual([
+    { isStopped: true, holds: true },
+    { isStopped: true, holds: false },
+  ]);
 });
 
 test("if the first rename fails, the project runs on with its data", async () => {

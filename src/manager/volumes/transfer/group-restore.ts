@@ -63,12 +63,11 @@ export class GroupRestore {
     const { copier, jobs, log, signal: leadership } = this.#modules;
     const nodeId = this.#members[0]?.order.nodeId ?? "";
     try {
-      await this.#restore(roundsOf(this.#members), reporter).catch(async (error: unknown) => {
-        // Without the leadership nothing can be recorded, and the writers stay held.
-        await this.#recordFailure(error).catch(() => undefined);
-        throw error;
-      });
-      await this.#release();
+      await this.#restore(roundsOf(this.#members), reporter);
+    } catch (error) {
+      // Without the leadership nothing can be recorded, and the writers stay held.
+      await this.#recordFailure(error).catch(() => undefined);
+      throw error;
     } finally {
       const orders = this.#members.map(({ order }) => ({ ...order, from: nodeId, to: nodeId }));
       await Promise.all(orders.map((order) => copier.discard(order, leadership)));
@@ -121,10 +120,12 @@ export class GroupRestore {
   async #restore([round, ...later]: readonly (readonly Member[])[], reporter: ProgressReporter): Promise<void> {
     const { writer } = this.#modules;
     if (round === undefined && this.#beforeInstall) return;
-    if (round === undefined)
-      return writer.update((tx) => {
+    if (round === undefined) {
+      await writer.update((tx) => {
         for (const { installed } of this.#members) installed?.record(tx);
       });
+      return this.#release();
+    }
     await this.#download(round, reporter);
     // `confirm` throws if the files at a path must not be replaced. An inner directory is not asked, because its files
     // have just come with the outer one.
