@@ -193,7 +193,7 @@ export class MemberStarter {
     return readBackup(backup, { ...this.#modules, newDigest: sha256, sealer, sealerOf }, laterStates);
   }
 
-  /** Writes the keys, the log and the certificate of the restored manager. `worker`: its membership until now. */
+  /** Writes the keys, the log and the certificate of the restored manager. `worker`: the membership of a worker. */
   async #storeRestored(
     read: ReadBackup,
     options: RestoreOptions & {

@@ -55,7 +55,7 @@ export interface ManagerAddresses {
   readonly isDetoured: boolean;
 }
 
-/** The directory of one daemon, locked as long as it is open. */
+/** The directory of one daemon. It is locked while open, unless a full disk keeps its database from reopening. */
 export interface State {
   readonly dataDir: string;
   membership(): Promise<SwarmMembership | undefined>;

@@ -1,5 +1,6 @@
 // Restores the volumes of a group onto one node, so that no task starts on a part of the data. For lost volumes, one
-// transaction changes all their homes. The writers of volumes that are restored *in place* are *held*, or stopped in the store.
+// transaction changes all their homes. The writers of volumes that are restored *in place* are *held*: their
+// services are stopped in the store.
 
 import { asError, childController, isKind, mapAtMost, messageOf, SwarmError } from "../../../base/index.ts";
 import { type ArchiveResult, copyTransitions, isBindDirectory, isCopyLost, isWithin } from "../../../model/index.ts";
