@@ -32,7 +32,7 @@ export interface SnapshotRestoreRequest {
   readonly overwrites?: boolean;
   /** The restore fails unless the nodes say that the data is lost. */
   readonly isOnlyIfLost?: boolean;
-  /** More volumes for the same node. No task starts on a part of them. */
+  /** More volumes. No task starts on a part of them. */
   readonly companions?: readonly { readonly volume: string; readonly choice: SnapshotChoice }[];
 }
 

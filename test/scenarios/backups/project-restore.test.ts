@@ -1,7 +1,7 @@
 // `backup restore PROJECT` in place, with a fault between the renames of its two volumes.
 
 import { afterEach, expect, test, vi } from "vitest";
-import { SwarmError } from "../../../src/base/index.ts";
+import { SwarmError, sleep } from "../../../src/base/index.ts";
 import { TransferStep } from "../../../src/gen/skep/v1/transfer.ts";
 import { TransferJobs } from "../../../src/manager/volumes/transfer/index.ts";
 import { siteRulesOf } from "../../../src/store/index.ts";
@@ -73,8 +73,21 @@ test("if the first rename fails, the project runs on with its data", async () =>
   expect(await stateOf(shop)).toEqual(["orders", "files", 1, 1]);
 });
 
-test("if the second rename fails, no task starts on half of the data", async () => {
-  const shop = await startOnOneNode();
+test("a project on two nodes does not run between the restores of their volumes", async () => {
+  const shop = await startShop();
+  let running: unknown;
+  beforeInstall("shop_uploads", async () => {
+    await sleep(shop.cluster.clock, 20_000);
+    running = shop.cluster.running("shop_db");
+  });
+  const { err } = await shop.ok(line);
+  expect(running).toEqual([]);
+  expect(err).toMatch(/restored .* on w1\n.*restored .* on w2\n/s);
+  expect(await stateOf(shop)).toEqual(["old orders", "old files", 1, 1]);
+});
+
+test.each(["w1", "w2"])("if the second rename fails on %s, no task starts on half of the data", async (filesNode) => {
+  const shop = await startShop({ first: { filesNode } });
   beforeInstall("shop_uploads", diskFails);
   expect(await shop.skep(line)).toMatchObject({
     exit: 1,

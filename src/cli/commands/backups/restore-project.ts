@@ -70,9 +70,8 @@ export async function restoreProject(
     yes,
     io,
   );
-  // In place, the volumes of one node are restored together. Into another project, each is restored by itself.
-  for (const together of Map.groupBy(planned, ({ query }) => query.as ?? query.node).values())
-    await restoreSnapshots(together, { query: together[0]?.query ?? {}, quiet }, context);
+  if (other) for (const each of planned) await restoreSnapshots([each], { query: each.query, quiet }, context);
+  else await restoreSnapshots(planned, { query: { node: flags.node, replace: true }, quiet }, context);
   await waitForRestoredTasks(
     planned.map(({ name, query }) => query.as ?? name),
     context,

@@ -21,7 +21,7 @@ export interface PlannedVolume {
 /** Keeps the URL of a large group short. */
 const idLength = 16;
 
-/** Restores the volumes onto one node. No task starts on a part of them. Call `requireHomesOff` first. */
+/** Restores the volumes together, so that no task starts on a part of them. Call `requireHomesOff` first. */
 export async function restoreSnapshots(
   volumes: readonly PlannedVolume[],
   { query: given, quiet }: { readonly query: Query; readonly quiet: boolean },

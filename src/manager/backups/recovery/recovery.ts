@@ -129,7 +129,7 @@ export class Recovery {
       return this.#modules.archives.follow((reporter) => this.#checkouts.restore(request, reporter), client);
     if (request.isFromStandby)
       return this.#modules.archives.follow((reporter) => this.#standbys.restore(request, reporter), client);
-    // Companions are further volumes for the same node. No task starts on a part of them.
+    // Companions are further volumes. No task starts on a part of them.
     const requests = [request, ...(request.companions ?? []).map((each) => ({ ...request, ...each }))];
     return this.#modules.archives.restoreFrom(async (reporter) => {
       const { signal } = reporter;
@@ -142,8 +142,9 @@ export class Recovery {
           volume,
           snapshot: this.#catalog.choose(volume, snapshots, choice),
         }));
-      const nodeId =
-        request.nodeId ?? (members.length > 1 ? (await this.#planner.nodeForGroup(sizes())).id : undefined);
+      // Lost volumes get a common node. Any other volume is restored where it is.
+      const isLostGroup = request.isOnlyIfLost && members.length > 1;
+      const nodeId = request.nodeId ?? (isLostGroup ? (await this.#planner.nodeForGroup(sizes())).id : undefined);
       const orders = await mapAtMost(members, listingsMax, ({ own, snapshots }) =>
         this.#orders.orderOf({ ...own, ...(nodeId && { nodeId }) }, snapshots),
       );

@@ -1,6 +1,6 @@
-// Restores the volumes of a group onto one node, so that no task starts on a part of the data. For lost volumes, one
-// transaction changes all their homes. The writers of volumes that are restored *in place* are *held*: their
-// services are stopped in the store.
+// Restores several volumes together, so that no task starts on a part of the data. For lost volumes, one transaction
+// changes all their homes. The writers of volumes that are restored *in place* are *held*: their services are stopped
+// in the store.
 
 import { asError, childController, isKind, mapAtMost, messageOf, SwarmError } from "../../../base/index.ts";
 import { type ArchiveResult, copyTransitions, isBindDirectory, isCopyLost, isWithin } from "../../../model/index.ts";
@@ -59,10 +59,8 @@ export class GroupRestore {
     return this.#restore(roundsOf(this.#members), reporter);
   }
 
-  /** All members must have the same node. */
   async run(reporter: ProgressReporter): Promise<ArchiveResult> {
     const { copier, jobs, log, signal: leadership } = this.#modules;
-    const nodeId = this.#members[0]?.order.nodeId ?? "";
     try {
       await this.#restore(roundsOf(this.#members), reporter);
     } catch (error) {
@@ -70,15 +68,15 @@ export class GroupRestore {
       await this.#recordFailure(error).catch(() => undefined);
       throw error;
     } finally {
-      const orders = this.#members.map(({ order }) => ({ ...order, from: nodeId, to: nodeId }));
+      const orders = this.#members.map(({ order }) => ({ ...order, from: order.nodeId, to: order.nodeId }));
       await Promise.all(orders.map((order) => copier.discard(order, leadership)));
     }
-    const [first, ...companions] = this.#members.map(({ order: { volume }, installed }) => {
+    const [first, ...companions] = this.#members.map(({ order: { volume, nodeId }, installed }) => {
       const { aside, warnings = [] } = installed ?? {};
       log.info("volume restored", { volume, node: jobs.nameOf(nodeId), ...(aside && { previous: aside }) });
       return { nodeId, ...(aside && { aside }), warnings };
     });
-    return { nodeId, warnings: [], ...first, companions };
+    return { nodeId: "", warnings: [], ...first, companions };
   }
 
   explain(error: unknown): unknown {
