@@ -56,6 +56,7 @@ export function outlineOf({ name, tree, allServices }: OutlineSource) {
         textAt(object, "external") === "true" ? `${kind} ${textAt(object, "name") ?? key}` : [],
       ),
     ),
+    hasPayloads: keysOf("secrets").length + keysOf("configs").length > 0,
     names: {
       services: keysOf("services"),
       volumes: keysOf("volumes"),

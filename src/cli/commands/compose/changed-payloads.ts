@@ -2,7 +2,7 @@
 // Compose mounts the file itself.
 
 import { escapeControls, listSome, mapAtMost, shellQuote } from "../../../base/index.ts";
-import type { StackPayload, StackService } from "../../../compose/index.ts";
+import { outlineOf, type StackPayload, type StackService } from "../../../compose/index.ts";
 import { rotate } from "../../deploy/prepare/payloads.ts";
 import { convertProject } from "../../deploy/read/files.ts";
 import { warn } from "../../io.ts";
@@ -14,8 +14,9 @@ import { loadWith, withoutWarnings } from "./project.ts";
 export async function warnOfChangedPayloads({ flags, args, client, io }: ComposeCall): Promise<void> {
   // There is no file to compare if it comes from stdin, or if the user has named only the project.
   if (flags.file ? flags.file.includes("-") : flags["project-name"]) return;
-  const stack = await loadWith({ flags, io: withoutWarnings(io) }, { targets: args }, (project) =>
-    convertProject(project, false, "compose"),
+  // Loading the converter takes as long as the rest of the command's start.
+  const stack = await loadWith({ flags, io: withoutWarnings(io) }, { targets: args }, async (project) =>
+    outlineOf(project).hasPayloads ? convertProject(project, false, "compose") : undefined,
   ).catch(() => undefined);
   const services = stack?.services.filter(({ key }) => args.length === 0 || args.includes(key)) ?? [];
   const used = stack?.payloads.filter((each) => each.spec && services.some((service) => uses(service, each))) ?? [];
