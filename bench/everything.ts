@@ -25,8 +25,6 @@ const { values: flags } = parseArgs({
     ...besideOption,
   },
 });
-/** A command over ssh mostly waits for the link, so this many reads run at once. */
-const farReadsMax = 2;
 
 const found = realHosts();
 if (!found.ok) {
@@ -56,19 +54,20 @@ const timings: Timing[] = [];
 if (flags.json !== undefined) writeFileSync(flags.json, JSON.stringify(timings));
 console.log(tableOf(timings, versions));
 
+/** A light command over ssh mostly waits for the link, so the sides run those at the same time. */
 async function timeRound(clients: readonly Client[], size: Timing["size"], place: Place): Promise<void> {
-  const timeSequence = async ({ lines, through, hasPeer }: Sequence): Promise<void> => {
-    for (const { side, isPeer, kind, time } of clients) {
-      const isAsked = isPeer ? hasPeer && through.at(-1) === kind : through.includes(kind);
-      if (!isAsked) continue;
-      for (const line of lines) timings.push({ line, side, isPeer, kind, size, place, ms: await time(line, place) });
-    }
+  const timeInTurn = async (some: readonly Sequence[], turns: readonly Client[]): Promise<void> => {
+    for (const { lines, through, hasPeer } of some)
+      for (const { side, isPeer, kind, time } of turns) {
+        const isAsked = isPeer ? hasPeer && through.at(-1) === kind : through.includes(kind);
+        if (!isAsked) continue;
+        for (const line of lines) timings.push({ line, side, isPeer, kind, size, place, ms: await time(line, place) });
+      }
   };
-  const isShared = ({ isRead, through }: Sequence) => place === "ssh" && isRead && !through.includes("ui");
-  const shared = chosen.filter(isShared).values();
-  const lane = async (): Promise<void> => {
-    for (const sequence of shared) await timeSequence(sequence);
-  };
-  await Promise.all(Array.from({ length: farReadsMax }, lane));
-  for (const sequence of chosen.filter((each) => !isShared(each))) await timeSequence(sequence);
+  const { together = [], alone = [] } = Object.groupBy(chosen, ({ isHeavy }) =>
+    place === "ssh" && !isHeavy ? "together" : "alone",
+  );
+  const sides = Map.groupBy(clients, ({ side }) => side).values();
+  await Promise.all(sides.map((ofSide) => timeInTurn(together, ofSide)));
+  await timeInTurn(alone, clients);
 }

@@ -10,16 +10,18 @@ export interface Sequence {
   /** The peer is timed through the last of these. */
   readonly through: readonly Kind[];
   readonly hasPeer: boolean;
-  readonly isRead: boolean;
+  /** It keeps a core busy, even over a slow link. */
+  readonly isHeavy?: boolean;
 }
 
-type Way = Pick<Sequence, "through" | "hasPeer">;
+type Way = Omit<Sequence, "lines">;
 
 const swarmMode: Way = { through: ["skep", "docker"], hasPeer: true };
 const onlySkep: Way = { through: ["skep"], hasPeer: false };
 const compose: Way = { through: ["skep"], hasPeer: true };
-const reads = (way: Way, ...lines: string[]) => lines.map((line) => ({ ...way, lines: [line], isRead: true }));
-const change = (way: Way, ...lines: string[]) => ({ ...way, lines, isRead: false });
+const dashboard: Way = { through: ["ui"], hasPeer: false, isHeavy: true };
+const reads = (way: Way, ...lines: string[]) => lines.map((line) => ({ ...way, lines: [line] }));
+const change = (way: Way, ...lines: string[]) => ({ ...way, lines });
 
 export const sequences: readonly Sequence[] = [
   ...reads(swarmMode, "version", "info", "node ls", "node ps", "network ls", "volume ls", "secret ls", "stack ls"),
@@ -38,7 +40,7 @@ export const sequences: readonly Sequence[] = [
   change(swarmMode, "stack deploy --detach=true --resolve-image never -c shop.yaml shop"),
 
   change(
-    compose,
+    { ...compose, isHeavy: true },
     "compose -f blog.yaml up -d --pull never",
     "compose -f blog.yaml ps",
     "compose -f blog.yaml logs",
@@ -71,12 +73,17 @@ export const sequences: readonly Sequence[] = [
   change(onlySkep, "job run shop_report", "job logs shop_report"),
   change(onlySkep, "site maintenance on shop.test", "site maintenance off shop.test"),
   change(onlySkep, "access create --role viewer --env extra$RANDOM", "access ls"),
-  change(onlySkep, "backup run shop_data", "backup snapshots shop_data", "backup files shop_data"),
+  change(
+    { ...onlySkep, isHeavy: true },
+    "backup run shop_data",
+    "backup snapshots shop_data",
+    "backup files shop_data",
+  ),
 
   ...reads({ through: ["api"], hasPeer: true }, "/info", "/nodes", "/services", "/services?status=true", "/tasks"),
   ...reads({ through: ["api"], hasPeer: true }, "/services/shop_web", "/networks", "/volumes", "/secrets"),
   ...reads({ through: ["api"], hasPeer: false }, "/skep/v1/problems", "/skep/v1/sites", "/skep/v1/usage"),
 
-  ...reads({ through: ["ui"], hasPeer: false }, "#/", "#/services", "#/stacks", "#/sites", "#/events", "#/volumes"),
-  ...reads({ through: ["ui"], hasPeer: false }, "#/backups", "#/usage", "#/networks", "#/secrets", "#/audit"),
+  ...reads(dashboard, "#/", "#/services", "#/stacks", "#/sites", "#/events", "#/volumes"),
+  ...reads(dashboard, "#/backups", "#/usage", "#/networks", "#/secrets", "#/audit"),
 ];
