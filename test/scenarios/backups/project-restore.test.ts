@@ -84,6 +84,11 @@ test("a project on two nodes does not run between the restores of their volumes"
   expect(running).toEqual([]);
   expect(err).toMatch(/restored .* on w1\n.*restored .* on w2\n/s);
   expect(await stateOf(shop)).toEqual(["old orders", "old files", 1, 1]);
+  const { out } = await shop.ok("system history");
+  expect(out.match(/restore of .* succeeded/g)?.sort()).toEqual([
+    "restore of volume shop_rows on w1 succeeded",
+    "restore of volume shop_uploads on w2 succeeded",
+  ]);
 });
 
 test.each(["w1", "w2"])("if the second rename fails on %s, no task starts on half of the data", async (filesNode) => {

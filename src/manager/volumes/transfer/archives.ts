@@ -132,11 +132,7 @@ export class Archives implements VolumeArchives {
       const begun = first && !second ? new Restore(first, this.#modules) : new GroupRestore(orders, this.#modules);
       restore = begun;
       const volumes = orders.map(({ volume }) => volume);
-      return this.#locked(
-        volumes,
-        () => this.recorded("restore", volumes, first?.nodeId ?? "", begun.run(reporter)),
-        reporter.signal,
-      );
+      return this.#locked(volumes, () => this.#recordedRestore(orders, begun.run(reporter)), reporter.signal);
     };
     return explained(this.follow(work, signal), () => restore);
   }
@@ -147,9 +143,7 @@ export class Archives implements VolumeArchives {
     const restore = new GroupRestore(orders, this.#modules);
     const volumes = orders.map(({ volume }) => volume);
     const reporter = { signal, progress: () => {}, send: () => Promise.resolve() };
-    return this.locks.during(volumes, () =>
-      this.recorded("restore", volumes, orders[0]?.nodeId ?? "", restore.attempt(reporter, beforeInstall)),
-    );
+    return this.locks.during(volumes, () => this.#recordedRestore(orders, restore.attempt(reporter, beforeInstall)));
   }
 
   convert<T>(conversion: Conversion, commit: () => Promise<T>, signal: AbortSignal): AsyncIterable<ArchiveEvent<T>> {
@@ -183,6 +177,12 @@ export class Archives implements VolumeArchives {
   /** Adds the outcome of the work to the journal. */
   recorded<T>(kind: "backup" | "restore", ids: readonly string[], nodeId: string, work: Promise<T>): Promise<T> {
     return this.#modules.journal?.recordOutcome(kind, ids, nodeId, work) ?? work;
+  }
+
+  /** Records each volume with its own node. */
+  async #recordedRestore<T>(orders: readonly RestoreOrder[], work: Promise<T>): Promise<T> {
+    await Promise.all(orders.map(({ volume, nodeId }) => this.recorded("restore", [volume], nodeId, work)));
+    return work;
   }
 
   write(id: string, piece: UploadPiece, signal: AbortSignal): Promise<number> {
