@@ -7,6 +7,8 @@
 // task is printed, too: other programs change it less than the clock.
 // Then the leader is killed (kill -9). The bench measures when a write is accepted, when the nodes have a session with
 // the next leader, how many went Down meanwhile, and when all tasks run again.
+// With `--nodes 5000 --tasks 1000000 --services 1000`, add `--dials 64`. Otherwise the nodes' process stalls, and the
+// swarm does not recover.
 
 import os from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
