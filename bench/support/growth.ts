@@ -69,10 +69,10 @@ const cases: Readonly<Record<string, Case>> = {
     sizes: [30, 300],
     commands: [
       { line: up, services: (size) => size, growthMax: 12 },
-      { line: dryUp, services: (size) => size, variable: "changed" },
-      { line: up, services: (size) => size, variable: "changed", waitMs: monitoredMs },
-      { line: "stack rollback --yes shop" },
-      { line: "compose down", services: (size) => size },
+      { line: dryUp, services: (size) => size, variable: "changed", growthMax: 12 },
+      { line: up, services: (size) => size, variable: "changed", waitMs: monitoredMs, growthMax: 12 },
+      { line: "stack rollback --yes shop", growthMax: 12 },
+      { line: "compose down", services: (size) => size, growthMax: 12 },
     ],
   },
 };
